@@ -123,13 +123,6 @@ def counts_in_run(side: SideFindings, kind: Kind) -> RequestCounts:
     return counts_in_phase(side, getattr(side.requests, kind))
 
 
-def counts_by_place(side: SideFindings, kind: Kind, like: RunPhase) -> dict[str, RequestCounts]:
-    """Return the counts of each region or zone in a phase; empty unless clients were in several."""
-    phase = find_phase(side.phases, like)
-    groups = [*phase.groups, *phase.regions] if phase else []
-    return {each.place: counts_in_phase(side, getattr(each, kind)) for each in groups if each.place}
-
-
 def counts_in_phase(side: SideFindings, requests: PhaseRequests) -> RequestCounts:
     """Return the counts of a record in the phases of ``side``."""
     stale: float | None = requests.stale

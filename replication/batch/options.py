@@ -13,7 +13,7 @@ from replication.util.portability import shell_join
 if TYPE_CHECKING:
     from replication.batch.workers import WorkerSpec
 
-FAILOVER, CONFLICTS = "failover", "conflicts"
+QUICK, COMPARISON, FAILOVER, CONFLICTS = "quick", "comparison", "failover", "conflicts"
 MAIN = "main"  # for ``--section``: a first page, or a figure with its conclusions
 
 
@@ -48,13 +48,19 @@ class RunOptions:
 
     @property
     def built_in_page(self) -> str:
-        """The failover or conflict report's name, unless the options name only its sections."""
-        names = split_sources(self.scenarios)[0]
+        """The name of the report's first page, unless the options name only its sections."""
+        names = split_sources(self.scenarios)[0] or [COMPARISON]
         path = find_suite(names[0]) if len(names) == 1 else None
         titles = [title.casefold() for title in self.sections] or [MAIN]
-        if path and is_shipped(path) and path.stem in (FAILOVER, CONFLICTS) and MAIN in titles:
-            return path.stem
-        return ""
+        has_page = (
+            path and is_shipped(path) and path.stem in (QUICK, COMPARISON, FAILOVER, CONFLICTS)
+        )
+        return path.stem if path and has_page and MAIN in titles else ""
+
+    @property
+    def has_choices(self) -> bool:
+        """Whether any argument or option decides what runs."""
+        return self.command_line != RunOptions(command=self.command).command_line
 
     @property
     def real(self) -> bool:

@@ -1,6 +1,7 @@
 """``report`` and ``--resume`` for a report of an earlier release, whose pages never change."""
 
 import json
+import shlex
 import sys
 from typing import NoReturn
 
@@ -13,7 +14,6 @@ from replication.cli.stored_runs import analyse_runs, explain_unknown_counts
 from replication.errors import ConfigError
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage.run_directory import PAGE, SUITE_FILE, find_run
-from replication.suite.scope import without_scope
 from replication.suite.stored_report import StoredReport
 from replication.util.portability import shell_join
 from replication.wording.phrases import pluralize
@@ -67,14 +67,15 @@ def exit_if_earlier(options: CommandOptions) -> None:
     folder = find_run(options.runs, options.resume)
     if not (folder / SUITE_FILE).is_file() or not (report := StoredReport.read(folder)).is_earlier:
         return
-    command, arguments = report.index.command, without_scope(options.command_line).split()[2:]
-    if arguments and arguments != without_scope(command).split()[2:]:
+    command = report.index.command
+    words = [word for word in shlex.split(command) if word != "--full"]
+    if options.has_choices and shlex.split(options.command_line)[2:] != words[2:]:
         problem = f"{folder} was started with other arguments: {command}"
         raise ConfigError([problem, f"Now they are: {options.command_line}"])
     adds_sections = options.full and report.lacks_sections
     if adds_sections or report.index.missing or report.markdown() is None:
         problem = f"{report.origin} began {folder}, so this release cannot add runs to it."
-        again = f"{without_scope(command)} --full" if adds_sections else command
+        again = shell_join([*words, "--full"]) if adds_sections else command
         raise ConfigError([problem, f"Start it again: {again}"])
     open_if_requested(folder / PAGE)
     print_earlier_report(report, options.output)

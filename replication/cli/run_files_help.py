@@ -66,7 +66,7 @@ RUNS_HELP: HelpSections = {
             "report.html, report.md": "the suite's report",
             "suite.json": "its definition and the list of its runs, as `replication help report` "
             "describes",
-            "page.json": "the figures of the failover report's first page, for the tool "
+            "page.json": "the figures of a built-in report's first page, for the tool "
             "itself; a script uses --format json",
             "junit.xml": "each cell and each limit of that page, for CI",
             "findings.json": "only its verdict: valid, violated or unknown",

@@ -1,4 +1,4 @@
-"""The failover and conflict reports on the command line."""
+"""The reports that have a built-in first page, on the command line."""
 
 import json
 import sys
@@ -87,8 +87,10 @@ def _resumed_options(options: CommandOptions, report: SetupReport) -> CommandOpt
     """Return the options with which a report began, or print it if it is complete."""
     page, sections = report.page, report.sections
     stored = storage.with_stored_options(options, page)
-    has_arguments = len(options.command_line.split()) > 2
-    if has_arguments and replace(options, command=stored.command).command_line != page.command:
+    if (
+        options.has_choices
+        and replace(options, command=stored.command).command_line != page.command
+    ):
         problem = f"{report.folder} was started with other arguments: {page.command}"
         raise ConfigError([problem, f"Now they are: {options.command_line}"])
     is_whole = sections is not None and not stored.sections
@@ -162,7 +164,8 @@ def _print_stored(report: SetupReport, output: str, *, full: bool) -> NoReturn:
         offers_resume = is_resumable(directory, plan_again, is_incomplete=is_incomplete)
     if sections:
         sections.is_resumable = offers_resume
-    omitted = [] if offers_resume else [*outputs.resume_commands(report.folder, page)]
+    further = outputs.further_commands(report.folder, page_of(page))
+    omitted = [] if offers_resume else [*further]
     _print(report, output, full=full, omitted=omitted)
 
 
@@ -206,12 +209,7 @@ def _print(
             *(pipeline.metric_rows(sections) if sections else ()),
         ]
         if output == JSON:
-            echo(
-                json.dumps(
-                    page_of(page).as_json() | {"verdict": report.verdict, "runs": rows},
-                    indent=1,
-                )
-            )
+            echo(json.dumps(page_of(page).as_json(report.verdict, rows), indent=1))
         else:
             sys.stdout.write(rows_as_csv(rows))
         for warning in page_of(page).warnings():
@@ -227,7 +225,7 @@ def _print(
             print_blocks(blocks)
             AnswerPrinter(sections, Console()).print_answer(folder / PAGE, full=full)
         else:
-            ending = Command(str(folder / PAGE), "Report"), *outputs.commands(folder, page)
+            ending = Command(str(folder / PAGE), "Report"), *outputs.commands(folder, page_of(page))
             print_blocks([*blocks, *(block for block in ending if block not in omitted)])
     for error in report.errors:
         echo(f"the run failed: {error}", err=True)

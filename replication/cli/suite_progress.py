@@ -1,12 +1,10 @@
 """Shows the tables of a suite while their results arrive.
 
 A terminal has the unfinished table in its status area. A summary is printed as soon as it is
-complete, and so is a first page. Any other main table is printed only at the end, after the
-warnings that limit its results.
+complete. The main table is printed only at the end, after the warnings that limit its results.
 """
 
 from collections.abc import Callable, Sequence, Set
-from pathlib import Path
 
 from rich.console import Console
 
@@ -40,7 +38,6 @@ class SuiteDisplay:
         self._state: tuple[Set[str], Set[str]] | None = None
         self._table: list[Line] = []
         self._logged = 0
-        self._is_quiet, self._has_announced_page = quiet, False
 
     def __enter__(self) -> Callable[[SuiteProgress], None]:
         if self._prints_rows:
@@ -58,8 +55,6 @@ class SuiteDisplay:
         if has_news:
             self._state = state
             self._update_tables(pending)
-        if progress.first_page and not self._has_announced_page:
-            self._announce_first_page(progress.first_page)
         status = f"{progress.done} of {progress.total} runs, about {progress.time_left} left"
         status += f": {progress.activity}"
         if not self._area.is_visible:
@@ -68,17 +63,6 @@ class SuiteDisplay:
             cases = self._results.cases
             clusters = [(cases[case_id].system, each) for case_id, each in progress.running]
             self._area.show([*self._table, [Span(status, "note")], *cluster_lines(clusters)])
-
-    def _announce_first_page(self, page: Path) -> None:
-        self._has_announced_page = True
-        self._area.erase()
-        if self._prints_rows:
-            self.printer.print_first_page()
-        if not self._is_quiet:
-            text = f"The first page is ready, and the other experiments are still running: {page}"
-            self._area.console.print(
-                escape_lines(text), markup=False, highlight=False, soft_wrap=True
-            )
 
     def _update_tables(self, pending: Set[str]) -> None:
         """Print a summary that is complete, and keep the next table for redrawing."""

@@ -31,7 +31,6 @@ from replication.cli.refusals import alternative_lines
 from replication.cli.resuming import is_resumable, naming_directory, with_current_hash_seed
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
-from replication.plan.load import find_suite, is_shipped
 from replication.plan.units import parse_rate, rate_text
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.markdown import compose_markdown
@@ -41,7 +40,7 @@ from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
 from replication.suite.definition.schema import SEEDS_MAX, SIDES, Suite
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
-from replication.suite.planner.cases import NEEDLESS, Case, refusing_models
+from replication.suite.planner.cases import REPEATS, Case, refusing_models
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.compose import compose
@@ -49,7 +48,7 @@ from replication.suite.report.notes import suite_notes
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import Results, read_results
-from replication.suite.scope import Scope, plan_scope, without_scope
+from replication.suite.scope import Scope
 from replication.suite.user_setup.request import NODES, Request
 from replication.wording.phrases import join_names, pluralize
 
@@ -84,7 +83,7 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
     if request.changes_settings:
         skipped: dict[str, list[str]] = {}  # the labels, by the reason
         for case in cases:
-            is_missed = case.family in request.sides and case.unavailable not in NEEDLESS
+            is_missed = case.family in request.sides and case.unavailable != REPEATS
             if case.scenario is None and is_missed:
                 skipped.setdefault(case.unavailable, []).append(case.label)
         for reason, labels in skipped.items():
@@ -166,7 +165,7 @@ def _require_resizable(suite: Suite, request: Request, cases: Sequence[Case]) ->
     fixed = [experiment.name for experiment in suite.experiment if experiment.fixed_settings]
     for case in (case for case in cases if case.id in written and case.experiment not in fixed):
         experiment, size = case.id.partition(".")[0], written[case.id]
-        if case.unavailable in NEEDLESS:
+        if case.unavailable == REPEATS:
             continue
         if case.id not in resized:
             problem = f"needs another size: {case.unavailable}"
@@ -185,12 +184,10 @@ def _resume(request: Request, options: CommandOptions) -> tuple[Path, Results, l
     if not (folder / run_directory.SUITE_FILE).is_file():
         raise ConfigError([f"{folder} is not a suite, so it cannot be resumed"])
     stored = read_results(folder)
-    has_arguments = len(request.command.split()) > 2
-    if has_arguments and without_scope(request.command) != without_scope(stored.command):
+    if options.has_choices and request.command != stored.command:
         problem = f"{folder} was started with other arguments: {stored.command}"
         raise ConfigError([problem, f"Now they are: {request.command}"])
-    completes = stored.remainder is not None and options.full and not options.sections
-    if not (stored.missing or completes):
+    if not stored.missing:
         _warn_of_changes(folder, stored)
         open_if_requested(folder / run_directory.PAGE)
         print_stored_results(stored, folder, options.output, full=options.full)
@@ -201,33 +198,23 @@ def _resume(request: Request, options: CommandOptions) -> tuple[Path, Results, l
         advice = "start the same Dask workers again"
         raise ConfigError([f"{folder} {counts} {len(request.workers)}; {advice}"])
     with naming_directory(folder, stored.directory):
-        scope = _plan_unchanged(folder, stored, request, completes=completes)
-    if completes:
-        scope = _plan_again(stored, request, full=True)
+        scope = _plan_unchanged(folder, stored, request)
     _check_dask_clusters(request, scope.cases, options)
     results = scope.start_results()
     results.finished, results.full_markdown = stored.finished, stored.full_markdown
     return folder, results, scope.cases
 
 
-def _plan_unchanged(
-    folder: Path, stored: Results, request: Request, *, completes: bool = False
-) -> Scope:
+def _plan_unchanged(folder: Path, stored: Results, request: Request) -> Scope:
     """Plan what a stored suite ran; raise ConfigError if its inputs have changed."""
     scope = _plan_again(stored, request)
     if changes := _describe_changes(stored, digest_inputs(request, scope.cases)):
-        again = f"{stored.command} --full" if completes else stored.command
-        raise ConfigError([f"{folder}: {changes}.", f"Start it again: {again}"])
+        raise ConfigError([f"{folder}: {changes}.", f"Start it again: {stored.command}"])
     return scope
 
 
-def _plan_again(stored: Results, request: Request, *, full: bool = False) -> Scope:
-    """Plan what a stored suite ran, or with ``full`` the whole report of a stored first page."""
-    path = find_suite(request.sources[0]) if len(request.sources) == 1 else None
-    is_built_in = path is not None and is_shipped(path)
-    if path and is_built_in and stored.remainder:
-        return plan_scope(path, request, full=full)
-    return Scope(stored.suite, request, plan_cases(stored.suite, request), is_built_in)
+def _plan_again(stored: Results, request: Request) -> Scope:
+    return Scope(stored.suite, request, plan_cases(stored.suite, request), stored.is_built_in)
 
 
 def _describe_changes(stored: Results, inputs: Mapping[str, str]) -> str:
@@ -257,7 +244,7 @@ def _refuse_scenario_options(options: CommandOptions) -> None:
     if options.nodes and "," in options.nodes:
         lists.append(f"--nodes {options.nodes}")
     if lists:
-        problem = "a list of values needs a single scenario, or the failover report"
+        problem = "a list of values needs a single scenario, or the first page of a built-in report"
         raise click.UsageError(f"{lists[0]}: {problem}")
     refuse_invalid_seeds(options)
 
@@ -272,7 +259,7 @@ def refuse_invalid_seeds(options: CommandOptions) -> None:
 
 def print_stored_results(results: Results, folder: Path, output: str, *, full: bool) -> NoReturn:
     """Print a suite that was read from ``folder``, without a command that would be refused."""
-    if output in (TEXT, MARKDOWN) and (results.missing or results.remainder):
+    if output in (TEXT, MARKDOWN) and results.missing:
         results.inputs = with_current_hash_seed(results.inputs)
         plan_again = partial(_plan_unchanged, folder, results, results.request)
         results.is_resumable = is_resumable(

@@ -11,7 +11,6 @@ from replication.errors import ConfigError
 from replication.plan.faults import TargetRole
 from replication.plan.load import overrides_any
 from replication.plan.outline import outline_setup
-from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import Family
 from replication.setup_report import topology
@@ -22,9 +21,11 @@ from replication.setup_report.setup import (
     Setup,
     changed,
     column_options,
+    column_suffix,
     locate_setup,
     read_setups,
     require_used_settings,
+    with_both_quorums,
 )
 from replication.setup_report.timing import Experiment, Target, new_case
 from replication.setup_report.ways import could_have_updates, method_of, ways_of
@@ -46,28 +47,23 @@ _OVERWRITES = {
 
 def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     """Return a report without runs, and the experiment of each case. Raises ConfigError."""
-    setups, unused = read_setups(options, _preferred_settings)
+    setups, unused = read_setups(options, preferred_settings)
     for setup in setups:
         workload = setup.plan.workload
         if not (isinstance(workload, GeneratedWorkload) and workload.write_fraction):
             raise ConfigError(["the workload only reads, so it has no conflicts to report"])
     if len(options.scenarios) == 1:
-        setups = [each for setup in setups for each in _with_both_quorums(setup)]
+        setups = [each for setup in setups for each in with_both_quorums(setup)]
     if any(setup.own_faults for setup in setups):
         unused.append("Only the failover report runs the faults of your file.")
-    uses_retries = any(
-        _RETRIES_PATH in setup.given or method_of(setup) is Method.COMPARE_AND_SET
-        for setup in setups
-    )
     experiments: list[Experiment] = []
     stresses = _stresses(setups)
     for column, setup in enumerate(setups):
-        retries = setup.plan.conflict_retries if uses_retries else _RETRIES
-        for way, changes in ways_of(setup, retries).items():
+        for way, changes in ways_of(setup, retries_of(setup, setups)).items():
             for load in _loads(setup):
-                experiment = _experiment(setup, way, changes, load, stresses.get(load))
+                experiment = writing_experiment(setup, way, changes, load, stresses.get(load))
                 experiment.case.column = column
-                experiment.case.id += _variant(setup, setups)
+                experiment.case.id += column_suffix(setup, setups)
                 experiments.append(replace(experiment, seeds=options.seed_numbers or ()))
     require_used_settings(setups, options, (each.setup.plan for each in experiments))
     require_servable_rate(setups, options)
@@ -82,10 +78,10 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
 
 def locate_conflicts(run: RunOptions, family: Family) -> tuple[str, list[str]]:
     """Return ``locate_setup`` with the defaults of this report."""
-    return locate_setup(run, family, _preferred_settings)
+    return locate_setup(run, family, preferred_settings)
 
 
-def _preferred_settings(given: Mapping[str, Any], tables: Mapping[str, Any]) -> dict[str, Any]:
+def preferred_settings(given: Mapping[str, Any], tables: Mapping[str, Any]) -> dict[str, Any]:
     """Return the defaults of this report. Its clients overwrite sets, unless the user's don't."""
     preferred: dict[str, Any] = {}
     if given.get("workload.arrival.kind") != "closed" and "workload.arrival.rate" not in given:
@@ -97,6 +93,14 @@ def _preferred_settings(given: Mapping[str, Any], tables: Mapping[str, Any]) -> 
         if "type" in (given.get(f"workload.update.{side}") for side in Family):
             del preferred["leaderless.dynamo.versions"]
     return preferred
+
+
+def retries_of(setup: Setup, setups: Sequence[Setup]) -> int:
+    """Return how often the clients of a column retry a compare-and-set."""
+    is_chosen = any(
+        _RETRIES_PATH in each.given or method_of(each) is Method.COMPARE_AND_SET for each in setups
+    )
+    return setup.plan.conflict_retries if is_chosen else _RETRIES
 
 
 def _is_users_workload(setup: Setup) -> bool:
@@ -111,29 +115,6 @@ def _loads(setup: Setup) -> Iterator[Load]:
         yield Load.HOT_KEYS
     if len(setup.plan.nodes) > 1:
         yield Load.PARTITION
-
-
-def _with_both_quorums(setup: Setup) -> list[Setup]:
-    """Return a quorum system with majorities and with W=R=1, unless the user has chosen them."""
-    backend, promises = setup.backend, setup.promises
-    adjustable = backend.model.adjustable if backend.model else setting_names(backend.settings_type)
-    is_chosen = any(
-        path.endswith((".w", ".r"))
-        or path.startswith(("workload.consistency", "workload.replicas"))
-        for path in setup.given
-    )
-    if is_chosen or promises.n < 2 or promises.one_order or not {"w", "r"} <= {*adjustable}:
-        return [setup]
-    prefix = f"{setup.family}.{backend.name}"
-    sizes = promises.n // 2 + 1, 1
-    both = ([f"{prefix}.w={size}", f"{prefix}.r={size}"] for size in sizes)
-    return [replace(changed(setup, each), implied=[*setup.implied, *each]) for each in both]
-
-
-def _variant(setup: Setup, setups: Sequence[Setup]) -> str:
-    """Return the end of a case's id: ".leaderless", or ".leaderless-2" for a further column."""
-    number = [id(each) for each in setups if each.family is setup.family].index(id(setup))
-    return f".{setup.family}" + (f"-{number + 1}" if number else "")
 
 
 def _stresses(setups: list[Setup]) -> dict[Load, Stress]:
@@ -162,9 +143,10 @@ def _isolated(setup: Setup) -> Target:
     return Target(place, place, nodes, has_leader and first in nodes)
 
 
-def _experiment(
+def writing_experiment(
     setup: Setup, way: Way, changes: Sequence[str], load: Load, stress: Stress | None
 ) -> WritingExperiment:
+    """Return the experiment of one way of writing on one load, for the first column."""
     own = changed(setup, changes)
     fault, target = Fault(Effect.NONE), Target("", "", ())
     if load is Load.PARTITION:

@@ -11,7 +11,7 @@ The last two have their own rate, so they take the same time whatever the user's
 a warm-up, because a lost update counts whenever it happens, and all counts share one total.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from math import ceil
 from typing import Any
@@ -54,18 +54,18 @@ class Stress:
     fault_start_ns: int = 0
 
 
-def hot_keys(setups: list[Setup]) -> Stress:
+def hot_keys(setups: list[Setup], updates: int = UPDATES) -> Stress:
     round_trip_ns = max(map(_round_trip_ns, setups))
     think_ns = max(_THINK_NS_MIN, ROUND_TRIPS_PER_OPERATION_MAX * round_trip_ns)
     think_ns = think_ns // MILLISECOND_NS * MILLISECOND_NS
-    rate_per_s, duration_ns = _rate_and_duration(setups)
+    rate_per_s, duration_ns = rate_and_duration(setups, updates)
     keys = round(rate_per_s * (think_ns + round_trip_ns) / SECOND_NS / _BUSY_FRACTION)
     return Stress(rate_per_s, duration_ns, max(keys, 1), think_ns)
 
 
 def partition(setups: list[Setup], target: Target, *, has_updates: bool) -> Stress:
     """Return a load that lasts until every setup has replaced an isolated leader."""
-    rate_per_s, duration_ns = _rate_and_duration(setups)
+    rate_per_s, duration_ns = rate_and_duration(setups, UPDATES)
     nominal = Stress(rate_per_s, duration_ns, _PARTITION_KEYS if has_updates else 0)
     case = new_case("", 0, setups[0], Fault(Effect.PARTITION), target)
     timings = [Experiment(case, stressed(setup, nominal), target) for setup in setups]
@@ -76,10 +76,11 @@ def partition(setups: list[Setup], target: Target, *, has_updates: bool) -> Stre
     return Stress(rate_per_s, duration_ns, nominal.keys, fault_start_ns=start_ns)
 
 
-def _rate_and_duration(setups: list[Setup]) -> tuple[float, int]:
+def rate_and_duration(setups: list[Setup], updates: int) -> tuple[float, int]:
+    """Return the rate of a stress test, and the time in which it has that many updates."""
     if any(setup.backend.hosted for setup in setups):
         return _LIBRARY_UPDATES_PER_S, _LIBRARY_NS_MAX
-    return _UPDATES_PER_S, round_up(UPDATES * SECOND_NS / _UPDATES_PER_S)
+    return _UPDATES_PER_S, round_up(updates * SECOND_NS / _UPDATES_PER_S)
 
 
 def _round_trip_ns(setup: Setup) -> int:
@@ -120,13 +121,14 @@ def _mix_of_writes(table: dict[str, Any]) -> dict[str, float]:
 
 @dataclass(frozen=True, eq=False)
 class WritingExperiment(Experiment):
-    """One way of writing on one load. Each seed is one whole run."""
+    """One way of writing on one load."""
 
     stress: Stress | None = None  # None: the user's load, for as long as its updates need
+    compares_latency: bool = True
 
     @property
     def needs_idle_machine(self) -> bool:
-        return self.case.fault.effect is Effect.NONE
+        return self.compares_latency and self.case.fault.effect is Effect.NONE
 
     @property
     def has_longest_timeouts(self) -> bool:
@@ -159,12 +161,6 @@ class WritingExperiment(Experiment):
             return self.stress.duration_ns - self.stress.fault_start_ns
         return super().steady_ns(real=real)
 
-    def missing_runs(self, *, real: bool, missed: Collection[Limit] = ()) -> Iterator[Job]:
-        for seed in () if self.case.refusal else self.seeds or [1]:
-            attempts = [r for r in self.case.runs if (r.seed, r.is_simulated) == (seed, not real)]
-            if steady_ns := self.next_steady_ns(attempts, missed, real=real):
-                yield Job(seed, steady_ns, is_longest=self.has_longest_timeouts)
-
     def turn(self, job: Job) -> tuple[int, ...]:
         assert self.case.writing is not None, "the case is one of the conflict report"
-        return job.seed, [*Load].index(self.case.writing.load)
+        return 3, job.seed, [*Load].index(self.case.writing.load)

@@ -30,7 +30,7 @@ from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.report.sections.conflict_report import key_history_table
 from replication.setup_report import exports
 from replication.setup_report.exports import PageFigure
-from replication.setup_report.frame import Page, table_of_rows
+from replication.setup_report.limit_page import LimitPage, table_of_rows
 from replication.setup_report.limit_table import summarize
 from replication.setup_report.records import Case, Clients, Help, Load, Method, Way
 from replication.wording.phrases import join_names, pluralize, upper_first
@@ -50,7 +50,7 @@ _NO_UPDATES = (
 )
 
 
-class ConflictPage(Page):
+class ConflictPage(LimitPage):
     """The page of the conflict report."""
 
     TITLE = "Conflict report"

@@ -8,6 +8,11 @@ from replication.batch.estimate import simulation_seconds
 from replication.batch.options import FAILOVER, RunOptions
 from replication.batch.runs import PlannedRun
 from replication.errors import ConfigError
+from replication.failover_report.experiment import (
+    FaultExperiment,
+    reduced_setup,
+    sampled_rate_per_s,
+)
 from replication.failover_report.own_faults import OwnFaults
 from replication.plan.faults import TargetRole
 from replication.plan.plan import Plan
@@ -20,10 +25,9 @@ from replication.setup_report.setup import Setup, read_setups, require_used_sett
 from replication.setup_report.timing import (
     Experiment,
     Target,
+    chosen_seeds,
     new_case,
     rate_of,
-    reduced_setup,
-    sampled_rate_per_s,
     splits_clients,
 )
 from replication.wording.phrases import join_names
@@ -33,20 +37,17 @@ _CPU_S_WITHOUT_PREVIEW = 300
 _NONE, _OWN = "none", "yours"
 
 
-def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
+def plan_report(options: RunOptions) -> tuple[Report, list[FaultExperiment]]:
     """Return a report without runs, and the experiment of each case. Raises ConfigError."""
     setups, unused = read_setups(options)
     require_used_settings(setups, options)
     require_servable_rate(setups, options)
-    experiments: list[Experiment] = []
-    numbers, offered = Counter[str](), dict[str, None]()
-    chosen = [name.strip().lower() for each in options.faults for name in each.split(",")]
-    first_seed = (options.seed_numbers or [1])[0]
-    seeds = options.seed_numbers or () if options.seed is None else ()
+    experiments: list[FaultExperiment] = []
+    numbers, faults = Counter[str](), [[*faults_of(setup, setups)] for setup in setups]
+    chosen = chosen_faults(options, [fault_name(fault) for own in faults for fault, _ in own])
     for column, setup in enumerate(setups):
         reduced, first_cases = reduced_setup(setup), dict[Hashable, Case]()
-        for fault, target in faults_of(setup, setups):
-            offered[fault_name(fault)] = None
+        for fault, target in faults[column]:
             if chosen and fault_name(fault) not in (_NONE, *chosen):
                 continue
             name = fault.effect if fault.scope == "node" else f"{fault.scope}-{fault.effect}"
@@ -57,14 +58,9 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
             first = first_cases.setdefault(_identity(setup, fault, target), case)
             case.same_as = "" if first is case else first.id
             if fault.effect is Effect.OWN:
-                experiments.append(OwnFaults(case, setup, target, seeds, first_seed))
+                experiments.append(OwnFaults(case, setup, target, *chosen_seeds(options)))
                 continue
-            case.sampled_rate_per_s = sampled_rate_per_s(setup)
-            case.reduced_rate_per_s = rate_of(reduced.plan) if reduced else 0
-            experiments.append(Experiment(case, setup, target, seeds, first_seed, reduced))
-    if unknown := [name for name in chosen if name not in offered]:
-        expected = join_names([*offered], None, "or")
-        raise ConfigError([f'--fault: this setup has no fault "{unknown[0]}", expected {expected}'])
+            experiments.append(fault_experiment(case, setup, target, options, reduced))
     report = start_report(FAILOVER, options, setups, experiments, unused)
     if (
         any(each.reduced for each in experiments)
@@ -72,6 +68,24 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     ):
         experiments = [replace(each, has_preview=bool(each.reduced)) for each in experiments]
     return report, experiments
+
+
+def chosen_faults(options: RunOptions, offered: Sequence[str]) -> list[str]:
+    """Return the names that ``--fault`` has; raise ConfigError unless all are ``offered``."""
+    chosen = [name.strip().lower() for each in options.faults for name in each.split(",")]
+    if unknown := [name for name in chosen if name not in (_NONE, *offered)]:
+        expected = join_names([*dict.fromkeys([_NONE, *offered])], None, "or")
+        raise ConfigError([f'--fault: this setup has no fault "{unknown[0]}", expected {expected}'])
+    return chosen
+
+
+def fault_experiment(
+    case: Case, setup: Setup, target: Target, options: RunOptions, reduced: Setup | None
+) -> FaultExperiment:
+    """Return the experiment of a case, and give the case the rates of its further runs."""
+    case.sampled_rate_per_s = sampled_rate_per_s(setup)
+    case.reduced_rate_per_s = rate_of(reduced.plan) if reduced else 0
+    return FaultExperiment(case, setup, target, *chosen_seeds(options), reduced=reduced)
 
 
 def fault_name(fault: Fault) -> str:
@@ -101,7 +115,7 @@ def _cpu_seconds(experiments: Sequence[Experiment]) -> float:
 
 def faults_of(setup: Setup, setups: Sequence[Setup]) -> Iterator[tuple[Fault, Target]]:
     """Yield each fault of one of the ``setups`` with each of its targets, first no fault."""
-    plan, nodes, places = setup.plan, _unlike(setup, _nodes(setup)), [*_places(setup)]
+    plan, nodes, places = setup.plan, _unlike(setup, node_targets(setup)), [*_places(setup)]
     places = [(s, t) for s, t in places if t in _unlike(setup, [e for k, e in places if k == s])]
     yield Fault(Effect.NONE), Target("", "", ())
     for effect in NODE_EFFECTS:
@@ -142,10 +156,11 @@ def _needs_isolated_node(setup: Setup) -> bool:
     covered = {node for nodes in places if 2 * len(nodes) < len(setup.plan.nodes) for node in nodes}
     if not setup.promises.has_leader:
         return not covered
-    return any(target.nodes[0] not in covered for target in _nodes(setup))
+    return any(target.nodes[0] not in covered for target in node_targets(setup))
 
 
-def _nodes(setup: Setup) -> list[Target]:
+def node_targets(setup: Setup) -> list[Target]:
+    """Return the nodes at which a fault can cost most, beginning with any leader."""
     plan = setup.plan
     first, busiest = topology.first_leader(plan), topology.node_with_most_clients(plan)
     if setup.promises.has_leader:

@@ -3,15 +3,16 @@
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 
+from replication.failover_report.experiment import FaultExperiment
 from replication.plan.scenario import Scenario
 from replication.setup_report.records import Clients, Job, Limit
-from replication.setup_report.timing import LONGEST_TIMEOUTS, Experiment
+from replication.setup_report.timing import LONGEST_TIMEOUTS
 
 _SEEDS_MAX = 8  # whose samples are pooled, because the runs cannot be longer
 
 
 @dataclass(frozen=True, eq=False)
-class OwnFaults(Experiment):
+class OwnFaults(FaultExperiment):
     """Each seed is one whole run. The last of the usual seeds has the longest election timeouts."""
 
     def steady_ns(self, *, real: bool) -> int:

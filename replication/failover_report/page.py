@@ -27,7 +27,7 @@ from replication.report.documents.model import Cell as TableCell
 from replication.setup_report import limits
 from replication.setup_report.exports import PageFigure
 from replication.setup_report.figures import GIVEN_UP, harms_of, observe
-from replication.setup_report.frame import Page, table_of_rows
+from replication.setup_report.limit_page import LimitPage, table_of_rows
 from replication.setup_report.phrases import format_duration
 from replication.setup_report.records import Case, Clients, Effect, Fault
 from replication.wording.phrases import join_names
@@ -56,7 +56,7 @@ _STEPS: Mapping[str, str] = {
 }
 
 
-class FailoverPage(Page):
+class FailoverPage(LimitPage):
     """The page of the failover report."""
 
     TITLE = "Failover report"

@@ -4,33 +4,24 @@ The runs of one row are measured at the same time, as far as they fit. If the ma
 the remaining measurements are left for ``--resume``, and the whole page is simulated instead.
 """
 
-import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 from replication.analysis.findings import RunFindings
 from replication.backends.registry import load_addon
-from replication.batch.capacity import Resources, machine_capacity
-from replication.batch.estimate import START_S, Pace, simulation_seconds
-from replication.batch.execute import Batch, Simulation
+from replication.batch.execute import Simulation
 from replication.batch.options import RunOptions
+from replication.batch.report_execution import ReportExecution
 from replication.batch.report_folder import (
-    CLUSTERS,
-    compress_run,
     delete_cluster_data,
-    delete_node_data,
     save_findings,
 )
-from replication.batch.rounds import plan_rounds, seconds_left
+from replication.batch.rounds import plan_rounds
 from replication.batch.runs import PlannedRun, format_reproduce_command, place_on_hosts
-from replication.batch.saving import Outcome, has_failed, is_evidence
 from replication.checker.findings import Verdict
-from replication.history import History
 from replication.history.files import read_history
-from replication.report.storage.run_directory import RUNS
 from replication.runner.execute import Progress
 from replication.setup_report import storage
 from replication.setup_report.examples import find_examples
@@ -39,7 +30,6 @@ from replication.setup_report.limits import describe_limit
 from replication.setup_report.planning import is_simulatable
 from replication.setup_report.records import Case, Job, Limit, Report
 from replication.setup_report.timing import Experiment
-from replication.util.portability import interrupts_postponed, usable_cores
 
 _EARLY_PAGE_S = 60  # if the remaining runs take longer, a preliminary page is written first
 
@@ -66,7 +56,7 @@ def planned_run(experiment: Experiment, job: Job, title: str = "", *, real: bool
     command = format_reproduce_command(
         "run" if real else "simulate", scenario, sides, str(job.seed)
     )
-    is_whole = real or job.steady_ns > 0 or experiment.reads_back_every_seed
+    is_whole = real or experiment.reads_back(job)
     return PlannedRun(
         scenario,
         job.seed,
@@ -83,50 +73,54 @@ def planned_run(experiment: Experiment, job: Job, title: str = "", *, real: bool
     )
 
 
-@dataclass
-class Execution:
-    """Executes the runs that a report lacks, and stores the report after each."""
+class Execution(ReportExecution):
+    """Executes the runs that a first page lacks."""
 
-    page_type: type[Page]
-    report: Report
-    experiments: Sequence[Experiment]
-    options: RunOptions
-    folder: Path
-    errors: list[str] = field(default_factory=list)
-    on_preliminary: Callable[[], None] | None = None  # called once, if the rest takes long
-    _announced: set[tuple[int, Limit]] = field(default_factory=set)
-    _failed: set[str] = field(default_factory=set)  # the ids of the cases with a failed run
-    _done: int = 0
-    _is_measuring: bool = False  # also after a busy machine has made the page a simulated one
+    def __init__(
+        self,
+        page_type: type[Page],
+        report: Report,
+        experiments: Sequence[Experiment],
+        options: RunOptions,
+        folder: Path,
+    ) -> None:
+        super().__init__(folder, serial=options.serial, keep_runs=options.keep_runs)
+        self.page_type, self.report = page_type, report
+        self.experiments, self.options = experiments, options
+        self.on_preliminary: Callable[[], None] | None = None  # called once, if the rest takes long
+        self._on_status: Callable[[Status], None] = lambda _: None
+        self._tasks: dict[PlannedRun, _Task] = {}
+        self._simulated: list[Simulation] = []  # the latest one, which has its history
+        self._announced: set[tuple[int, Limit]] = set()
+        self._failed: set[str] = set()  # the ids of the cases with a failed run
+        # This stays true after a busy machine has made the page a simulated one.
+        self._is_measuring = not report.is_simulated
 
     def run(self, on_status: Callable[[Status], None]) -> None:
         """Execute all runs. After any exception, the report has those that had finished."""
-        report, real = self.report, not self.report.is_simulated
-        self._is_measuring = real
+        report, self._on_status = self.report, on_status
         try:
             self._store()
-            self._run_all(on_status, real=real)
+            self._run_all(real=self._is_measuring)
             if report.was_too_busy:
                 report.is_simulated = all(is_simulatable(each.setup) for each in self.experiments)
                 report.warnings.append(self._describe_busy_machine())
                 if report.is_simulated:
-                    self._run_all(on_status, real=False)
+                    self._run_all(real=False)
             self._find_examples(on_status)
         finally:
             self._store()
         if not (self.errors or self.options.keep_runs):
-            delete_cluster_data(self.folder)
+            delete_cluster_data(self._folder)
 
     def _store(self) -> None:
-        """Store the report with its number of missing runs, so that a killed one can be resumed."""
         self.report.missing = len([*self._missing_runs(real=self._is_measuring)])
-        storage.write_report_file(self.folder, self.report, self.page_type.TITLE)
+        storage.write_report_file(self._folder, self.report, self.page_type.TITLE)
 
     def _missing_runs(self, *, real: bool) -> Iterator[_Task]:
         page = self.page_type(self.report)
         for each in self.experiments:
-            results = page.verdicts_with(each.case).results.values()
-            missed = [result.limit for result in results if result.verdict is Verdict.VIOLATED]
+            missed = page.missed_limits(each.case)
             yield from (_Task(each, job) for job in each.missing_runs(real=real, missed=missed))
 
     def find_help(self, on_status: Callable[[Status], None]) -> None:
@@ -156,10 +150,22 @@ class Execution:
         result = "the whole page is simulated" if self.report.is_simulated else "some are missing"
         return f"This machine was too busy for valid measurements, so {result}."
 
-    def _run_all(self, on_status: Callable[[Status], None], *, real: bool) -> None:
-        pace = Pace()
-        while not (real and self.report.was_too_busy) and (tasks := self._plan_runs(real=real)):
-            self._execute(tasks, on_status, pace)
+    def _run_all(self, *, real: bool) -> None:
+        while not (self._has_lost_machine or (real and self.report.was_too_busy)):
+            self._tasks = self._plan_runs(real=real)
+            if not self._tasks:
+                return
+            self._waiting.update(dict.fromkeys(self._tasks))
+            self._rounds = plan_rounds([r for r in self._tasks if r.real], {}, self._capacity)
+            batch = self._open_batch(self.options.workers)
+            batch.on_simulation = self._simulated.append
+            if not self._keep_runs:
+                batch.save, batch.writes_all_pages = save_findings, False
+            self._show(has_news=False)
+            self._execute(batch, [*self._tasks])
+            # The batch has given up any run that still waits, so that is not planned again.
+            self._failed.update(self._tasks[run].experiment.case.id for run in self._waiting)
+            self._waiting.clear()
 
     def _plan_runs(self, *, real: bool) -> dict[PlannedRun, _Task]:
         """Return the missing runs, first those with a steady state, and row by row."""
@@ -177,107 +183,53 @@ class Execution:
     def _name(self, case: Case) -> str:
         return f"{self.report.columns[case.column].title}, {case.label}"
 
-    def _execute(
-        self, tasks: dict[PlannedRun, _Task], on_status: Callable[[Status], None], pace: Pace
-    ) -> None:
-        options, waiting = self.options, dict(tasks)
-        batch = Batch(self.folder / RUNS, options.workers, serial=options.serial)
-        batch.clusters, batch.is_wanted = self.folder / CLUSTERS, waiting.__contains__
-        if not options.keep_runs:
-            batch.save, batch.writes_all_pages = save_findings, False
-        simulated: list[Simulation] = []
-        batch.on_simulation = simulated.append
-        capacity = Resources() if options.serial else machine_capacity()
-        rounds = plan_rounds([run for run in tasks if run.real], {}, capacity)
-        cores = usable_cores()
-        cores = min(options.workers or cores, cores) if isinstance(options.workers, int) else cores
-        running: dict[PlannedRun, Progress] = {}
+    def _show(self, *, has_news: bool) -> None:
+        left_s = sum(self._seconds_left([*self._waiting]))
+        if has_news:
+            for text in self._new_misses():
+                self._on_status(Status(0, 0, 0, text, is_finding=True))
+            if self.on_preliminary and left_s > _EARLY_PAGE_S and self.report.is_preliminary:
+                publish, self.on_preliminary = self.on_preliminary, None
+                publish()
+        cases = {run: self._tasks[run].experiment.case for run in (*self._waiting, *self._running)}
+        name = self._name(next(iter(cases.values()))) if self._waiting else ""
+        clusters = [
+            (self.report.columns[cases[r].column].title, p) for r, p in self._running.items()
+        ]
+        self._on_status(Status(self._done, self._done + len(self._waiting), left_s, name, clusters))
 
-        def planned_s() -> float:
-            return seconds_left(rounds, waiting) + simulation_seconds(waiting, cores)
-
-        def show() -> None:
-            name = self._name(next(iter(waiting.values())).experiment.case) if waiting else ""
-            columns = self.report.columns
-            clusters = [
-                (columns[tasks[r].experiment.case.column].title, p) for r, p in running.items()
-            ]
-            left_s = pace.corrected(planned_s()) + START_S * (not self._done)
-            on_status(Status(self._done, self._done + len(waiting), left_s, name, clusters))
-
-        def on_run_progress(run: PlannedRun, progress: Progress) -> None:
-            running[run] = progress
-            show()
-
-        batch.on_run_progress = on_run_progress
-        show()
-        since_s, left_s = time.monotonic(), planned_s()
-        with closing(batch.attempt([*tasks])) as outcomes:
-            for run, outcome in outcomes:
-                with interrupts_postponed():
-                    running.pop(run, None)
-                    waiting.pop(run, None)
-                    history = (
-                        simulated.pop().histories[tasks[run].experiment.setup.family]
-                        if simulated
-                        else None
-                    )
-                    self._record(tasks[run], outcome, history)
-                    if run.real and self.report.was_too_busy:
-                        waiting.clear()
-                    self._store()
-                for text in self._new_misses(tasks[run].experiment.case):
-                    on_status(Status(0, 0, 0, text, is_finding=True))
-                before_s, left_s = left_s, planned_s()
-                if left_s < before_s:
-                    pace.record(before_s - left_s, time.monotonic() - since_s)
-                    since_s = time.monotonic()
-                self._publish_early(pace.corrected(left_s))
-                show()
-        # A lost machine ends the batch, and its remaining runs must not be tried again.
-        self._failed.update(task.experiment.case.id for task in waiting.values())
-
-    def _publish_early(self, left_s: float) -> None:
-        if self.on_preliminary and left_s > _EARLY_PAGE_S and self.report.is_preliminary:
-            publish, self.on_preliminary = self.on_preliminary, None
-            publish()
-
-    def _record(self, task: _Task, outcome: Outcome, history: History | None) -> None:
-        case = task.experiment.case
-        self._done += 1
-        if not isinstance(outcome, RunFindings):
-            self._fail(case, str(outcome))
-            return
-        [side], folder = outcome.sides.values(), Path(outcome.folder or "")
-        if side.interrupted:
-            return
-        if problem := side.machine.failure or next(iter(side.problems), ""):
-            self._fail(case, f"{problem} ({outcome.again})")
-            return
-        if side.machine.too_busy and not is_evidence(outcome):
-            self.report.was_too_busy = True
-            return
-        history = history or read_history(folder / side.family)
+    def _add(self, run: PlannedRun, findings: RunFindings) -> None:
+        experiment, job = self._tasks[run]
+        case, family = experiment.case, experiment.setup.family
+        if run.real:
+            history = read_history(Path(findings.folder or "", family))
+        else:
+            history = self._simulated[-1].histories[family]
+            self._simulated.clear()
         limits = self.report.columns[case.column].limits
-        run = self.page_type.observe(case, limits, outcome, history, task.job)
-        case.add(run)
-        if not self.options.keep_runs:
-            if not has_failed(outcome):
-                delete_node_data(folder)
-            compress_run(folder)
+        case.add(self.page_type.observe(case, limits, findings, history, job))
 
-    def _new_misses(self, case: Case) -> Iterator[str]:
-        """Yield a sentence for each limit that a run of this case was the first to miss."""
-        verdicts = self.page_type(self.report).column_verdicts[case.column]
-        for limit, result in verdicts.results.items():
-            if result.verdict is Verdict.VIOLATED and (case.column, limit) not in self._announced:
-                self._announced.add((case.column, limit))
-                worst = result.deciding[0]
-                name = f'{verdicts.column.title} misses "{describe_limit(limit)}"'
-                yield f"{name}: {worst.judgement.figure} {worst.circumstance}."
+    def _postpone(self, run: PlannedRun) -> bool:
+        self.report.was_too_busy = True
+        self._waiting.clear()
+        return True
 
-    def _fail(self, case: Case, error: str) -> None:
+    def _warn(self, text: str) -> None:
+        self.report.warnings.append(text)
+
+    def _new_misses(self) -> Iterator[str]:
+        """Yield a sentence for each limit that the latest run was the first to miss."""
+        for column, verdicts in enumerate(self.page_type(self.report).column_verdicts):
+            for limit, result in verdicts.results.items():
+                if result.verdict is Verdict.VIOLATED and (column, limit) not in self._announced:
+                    self._announced.add((column, limit))
+                    worst = result.deciding[0]
+                    name = f'{verdicts.column.title} misses "{describe_limit(limit)}"'
+                    yield f"{name}: {worst.judgement.figure} {worst.circumstance}."
+
+    def _fail(self, run: PlannedRun, error: str) -> None:
+        case = self._tasks[run].experiment.case
         self._failed.add(case.id)
         self.errors.append(f"{case.id}: {error}")
         cause = error.partition("\n")[0]  # the other lines quote a node's log
-        self.report.warnings.append(f"A run failed ({self._name(case)}): {cause}")
+        self._warn(f"A run failed ({self._name(case)}): {cause}")

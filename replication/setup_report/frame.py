@@ -1,8 +1,8 @@
-"""The frame of a page: the answer, the warnings, the results, the setup, and then the method."""
+"""What every first page has: its title, its verdict, its warnings, its setup and its runs."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, ClassVar
 from xml.etree.ElementTree import Element, SubElement
@@ -15,7 +15,6 @@ from replication.report.documents.model import (
     Block,
     Command,
     Details,
-    Facts,
     Heading,
     Paragraph,
     Span,
@@ -23,12 +22,11 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.model import Cell as TableCell
 from replication.report.pages.junit import format_test_suites
-from replication.setup_report import limit_table, limits
 from replication.setup_report.exports import PageFigure
-from replication.setup_report.help_section import describe_remedy, help_blocks
 from replication.setup_report.records import Case, Help, Job, Limit, Report, Run
 from replication.setup_report.timing import Experiment
-from replication.setup_report.verdicts import LimitVerdicts, Place, doubts
+from replication.setup_report.verdicts import LimitVerdicts, doubts
+from replication.util.portability import shell_join
 from replication.wording.phrases import join_names
 
 WHOLE_RUN = "whole run"
@@ -42,9 +40,9 @@ class Page(ABC):
     TITLE: ClassVar[str]
     report: Report
 
-    @staticmethod
+    @classmethod
     @abstractmethod
-    def plan(options: RunOptions) -> tuple[Report, Sequence[Experiment]]:
+    def plan(cls, options: RunOptions) -> tuple[Report, Sequence[Experiment]]:
         """Return a report without runs, and the experiment of each case. Raises ConfigError."""
 
     @staticmethod
@@ -59,9 +57,13 @@ class Page(ABC):
         """Return the figures of a finished run of a case."""
 
     @property
-    @abstractmethod
     def column_verdicts(self) -> Sequence[LimitVerdicts[Any]]:
-        """The verdicts on the limits of each column."""
+        """The verdicts on the limits of each column; none if the page judges no limits."""
+        return ()
+
+    def missed_limits(self, case: Case) -> list[Limit]:
+        """Return the limits that are already missed, so that a case need not resolve them."""
+        return []
 
     @staticmethod
     def find_help(
@@ -73,46 +75,22 @@ class Page(ABC):
         """Yield the remedies that need runs of their own."""
         yield from ()
 
-    @property
-    def help(self) -> Sequence[Help]:
-        return self.report.help
-
-    @property
-    def scope(self) -> str:
-        """The words that follow "meets your limits", unless the page tests every standard fault."""
-        return "" if self.report.has_all_faults else "in the chosen faults"
-
-    def verdicts_with(self, case: Case) -> LimitVerdicts[Any]:
-        """Return the verdicts to which a case contributes."""
-        return self.column_verdicts[case.column]
-
-    @abstractmethod
-    def omissions(self) -> Iterator[str]:
-        """Yield sentences on what the table of the limits leaves out."""
-
-    @abstractmethod
-    def answer(self) -> Iterator[Block]:
-        """Yield the findings that the table of the limits lacks, or that take its place."""
-
     @abstractmethod
     def figures(self, case: Case) -> Iterator[PageFigure]:
         """Yield the figures and the verdicts of the cells to which a case's runs contribute."""
 
     @abstractmethod
-    def results(self) -> Iterator[Block]:
-        """Yield the table, and whatever follows it above the setup."""
+    def blocks(self) -> list[Block]:
+        """Return what every format shows."""
 
     @abstractmethod
-    def method(self) -> Iterator[str]:
-        """Yield the sentences without which a figure would be misunderstood."""
+    def as_json(self, verdict: Verdict, runs: list[dict[str, Any]]) -> object:
+        """Return the output of ``--format json``, given the verdict and the rows of all runs."""
 
-    @abstractmethod
-    def limit_tables(self) -> Iterator[Block]:
-        """Yield the figure and the verdict of each limit in each row."""
-
-    @abstractmethod
-    def json_columns(self) -> list[dict[str, Any]]:
-        """Return the verdicts and the cells of each column. Durations are in milliseconds."""
+    def next_commands(self, resume: Sequence[str]) -> Iterator[Command]:
+        """Yield the commands that go further. ``resume`` has the words that resume the report."""
+        if self.report.has_one_setup:
+            yield Command(shell_join([*resume, "--full"]), "Full report")
 
     @abstractmethod
     def add_test_cases(self, suite: Element, column: int) -> None:
@@ -128,49 +106,19 @@ class Page(ABC):
         systems = join_names([*dict.fromkeys(column.system for column in columns)], None)
         size = f" on {columns[0].size}" if len({column.size for column in columns}) == 1 else ""
         source = "simulated" if self.report.is_simulated else "measured"
-        return f"{self.TITLE}: {systems}{size}, {source}"
+        subject = self.TITLE if self.TITLE.endswith("?") else f"{self.TITLE}:"
+        return f"{subject} {systems}{size}, {source}"
 
     @property
     def verdict(self) -> Verdict:
         """The worst verdict on the user's limits and on the systems' own guarantees."""
-        report, verdicts = self.report, [each.verdict for each in self.column_verdicts]
+        report, verdicts = self.report, [Verdict.VALID]
+        verdicts += (each.verdict for each in self.column_verdicts)
         runs = (run for case in report.cases for run in case.runs)
         verdicts += (run.verdict for run in runs if run.verdict is Verdict.VIOLATED)
         if report.missing or any(doubts(report)):
             verdicts.append(Verdict.UNKNOWN)
         return worst_verdict(verdicts)
-
-    def blocks(self) -> list[Block]:
-        """Return what every format shows."""
-        return [
-            *self._limits(),
-            *self.answer(),
-            *(Paragraph(text, "warning") for text in self.warnings()),
-            *help_blocks(self.help, self.report.columns, is_measured=self._has_simulated_help),
-            *limit_table.describe_acceptance(self.column_verdicts),
-            *self.results(),
-            Facts([(Span(label), text) for label, text in self.setup()]),
-            Paragraph([Span(" ".join([*self.method(), *self.report.unused]), "note")], "small"),
-        ]
-
-    @property
-    def _has_simulated_help(self) -> bool:
-        return bool(self.report.help) and not self.report.is_simulated
-
-    def as_json(self) -> dict[str, Any]:
-        return {
-            "title": self.title,
-            "verdict": self.verdict,
-            "source": "simulated" if self.report.is_simulated else "measured",
-            "warnings": [*self.warnings()],
-            "columns": self.json_columns(),
-            "remedies": [
-                {"column": each.column, "text": describe_remedy(remedy), "command": remedy.command}
-                for each in self.help
-                for remedy in each.remedies
-            ],
-            "examples": [*map(asdict, self.report.examples)],
-        }
 
     def as_junit(self) -> str:
         """Return a test suite for each column, whose name tells it from those of other files."""
@@ -180,17 +128,6 @@ class Page(ABC):
             suite = SubElement(root, "testsuite", name=f"{prefix}: {column.title}")
             self.add_test_cases(suite, position)
         return format_test_suites(root)
-
-    def _limits(self) -> Iterator[Block]:
-        columns = self.column_verdicts
-        if not any(each.column.limits for each in columns):
-            return
-        yield limit_table.headline(columns, self.scope)
-        yield from self.side_by_side("Your limits", [*limit_table.limit_rows(columns)])
-        if omissions := " ".join(self.omissions()):
-            yield Paragraph(omissions)
-        yield from limit_table.describe_undecided(columns)
-        yield from limit_table.describe_examples(self.report)
 
     def column_parts(self) -> Iterator[slice]:
         """Yield the columns of each table, if there are too many for one."""
@@ -267,7 +204,6 @@ class Page(ABC):
             text = "The setup leaves these settings open, so the report chose them: "
             about.append(Paragraph([Span(text), Span(" ".join(report.defaults), "code")]))
         return [
-            Details("Each limit in each row", [*self.limit_tables()]),
             Details("Source and further settings", about),
             Details(
                 "Every run of this page and its command", [*self._list_runs(pages)], "page-runs"
@@ -294,26 +230,3 @@ def describe_role(case: Case, run: Run) -> str:
         return "preview"
     alike = (r for r in case.runs if (r.seed, r.is_simulated) == (run.seed, run.is_simulated))
     return "too short" if any(each.steady_ns > run.steady_ns for each in alike) else WHOLE_RUN
-
-
-def table_of_rows(
-    verdicts: LimitVerdicts[Place], title: str, labels: Mapping[Place, Span]
-) -> Iterator[Table]:
-    """Yield the judgement of each limit in the rows with these ``labels``, if there are limits."""
-    by_limit = [verdicts.row_evidence(limit) for limit in verdicts.column.limits]
-    rows: list[list[Span]] = []
-    for place in (place for place in labels if any(place in each for each in by_limit)):
-        rows.append([labels[place]])
-        for evidence in (each.get(place) for each in by_limit):
-            if evidence is None:
-                rows[-1].append(Span("does not apply", "note"))
-                continue
-            status = Span(limit_table.WORDS[evidence.verdict], limit_table.STYLES[evidence.verdict])
-            status = limit_table.ACCEPTED if evidence.is_accepted else status
-            if evidence.verdict is Verdict.VALID and evidence.judgement.limit.is_on_data:
-                status = Span("" if evidence.judgement.figure else "none seen")
-            text = ", ".join(filter(None, [evidence.judgement.figure, status.text.lower()]))
-            rows[-1].append(Span(text, status.style))
-    if by_limit:
-        headings = map(limits.describe_limit, verdicts.column.limits)
-        yield Table(["", *headings], rows, title, content="numbers")

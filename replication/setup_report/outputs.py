@@ -12,7 +12,7 @@ from replication.report.storage.run_directory import RUNS, read_findings
 from replication.setup_report import storage
 from replication.setup_report.exports import PageFigure
 from replication.setup_report.frame import WHOLE_RUN, Page, describe_role
-from replication.setup_report.records import Case, Clients, Report, Run
+from replication.setup_report.records import Case, Clients, Run
 from replication.util.portability import shell_join
 
 _FURTHER = "Further experiments"
@@ -23,21 +23,20 @@ def compose(folder: Path, page: Page, sections: Document | None = None) -> Docum
     blocks = [*page.blocks(), *page.details(storage.run_pages(folder, page.report))]
     if sections:
         return Document(page.title, [*blocks, Heading(_FURTHER), *sections.blocks])
-    return Document(page.title, [*blocks, *commands(folder, page.report)])
+    return Document(page.title, [*blocks, *commands(folder, page)])
 
 
-def commands(folder: Path, report: Report) -> Iterator[Block]:
+def commands(folder: Path, page: Page) -> Iterator[Block]:
     """Yield the commands that repeat, finish and extend a report without sections."""
-    yield Command(report.command, "Reproduce")
-    yield from resume_commands(folder, report)
+    yield Command(page.report.command, "Reproduce")
+    yield from further_commands(folder, page)
 
 
-def resume_commands(folder: Path, report: Report) -> Iterator[Block]:
-    resume = ["replication", str(report.options["command"]), "--resume", str(folder)]
-    if report.missing:
+def further_commands(folder: Path, page: Page) -> Iterator[Command]:
+    resume = ["replication", str(page.report.options["command"]), "--resume", str(folder)]
+    if page.report.missing:
         yield Command(shell_join(resume), "Finish")
-    if report.has_one_setup:
-        yield Command(shell_join([*resume, "--full"]), "Full report")
+    yield from page.next_commands(resume)
 
 
 def write_page(folder: Path, page: Page) -> None:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from replication.batch.digests import digest_with_software
-from replication.batch.options import FAILOVER, RunOptions
+from replication.batch.options import CONFLICTS, RunOptions
 from replication.batch.without_models import Locate, find_alternatives
 from replication.errors import ConfigError
 from replication.plan.setup_tables import split_sources
@@ -42,7 +42,7 @@ def start_report(
         digest_with_software(inputs, {s.plan.backends[s.family].path: None for s in setups}),
         VERSION,
         time.time_ns(),
-        [describe_column(setup, setups, options, with_load=name == FAILOVER) for setup in setups],
+        [describe_column(setup, setups, options, with_load=name != CONFLICTS) for setup in setups],
         [experiment.case for experiment in experiments],
         is_simulated=not is_measured,
         unused=unused,
@@ -100,6 +100,8 @@ def is_simulatable(setup: Setup) -> bool:
 
 def _refusal(experiment: Experiment, *, real: bool) -> str:
     """Return why a case cannot run on real processes, or in the simulator; "" if it can."""
+    if experiment.case.refusal:  # its setup is invalid
+        return experiment.case.refusal
     is_own, family = experiment.case.fault.effect is Effect.OWN, experiment.setup.family
     steady_ns = 0 if is_own else experiment.steady_ns(real=real)  # its error is the user's
     try:

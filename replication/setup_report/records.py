@@ -12,6 +12,7 @@ from replication.analysis.records.guarantees import Condition, Guarantee, Guaran
 from replication.analysis.records.service import Percentiles
 from replication.checker.findings import Verdict
 from replication.plan.risks import Risk
+from replication.promises import Design
 from replication.protocol import MILLISECOND_NS, Family
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import lower_first
@@ -32,6 +33,7 @@ class Effect(StrEnum):
     RESTART = "restart"
     PARTITION = "isolation"
     OWN = "own"  # the faults of the user's file
+    CLOCK = "clock"  # only in the overview
 
 
 _VERBS = {
@@ -40,6 +42,7 @@ _VERBS = {
     Effect.SLOW: "has a slow network",
     Effect.RESTART: "restarts",
     Effect.PARTITION: "is isolated",
+    Effect.CLOCK: "has a skewed clock",
 }
 _LABELS = {
     Effect.NONE: "No fault",
@@ -318,7 +321,8 @@ class Run:
     needed: dict[str, Guarantee]  # for each limit that only a guarantee can meet, by its name
     is_reduced: bool = False  # as in its ``Job``
     is_longest: bool = False  # likewise
-    writes: Writes | None = None  # only in the conflict report
+    writes: Writes | None = None  # only if its case has a ``writing``
+    metrics: dict[str, float] = field(default_factory=dict)  # further ones that its page shows
 
     @property
     def job(self) -> Job:
@@ -384,6 +388,9 @@ class Column:
     origin: Literal["built-in", "database", "user"]
     command: str  # the failover or conflict report with only this column
     has_health_checks: bool  # its clients route around a node that hangs or is slow
+    designs: list[Design] = field(default_factory=list)
+    is_linearizable: bool = False  # by its guarantees
+    has_regions: bool = False
 
 
 @dataclass(slots=True)
@@ -401,11 +408,14 @@ class Case:
     refusal: str = ""  # why it cannot run, as a clause that can follow "because"
     runs: list[Run] = field(default_factory=list)
     same_as: str = ""  # the id of a case with the same experiment, whose runs it shares
-    writing: Writing | None = None  # only in the conflict report
+    writing: Writing | None = None  # if it tests a way of writing
+    topic: str = ""  # what the overview tests with it, if its fault does not say that
 
     @property
     def label(self) -> str:
         """Its name among the cases of its column, such as "node crashes: the leader"."""
+        if self.topic:
+            return self.topic
         if self.writing:
             return f"{lower_first(self.writing.way.label)}: {self.writing.load}"
         return ": ".join(filter(None, [self.fault.label.lower(), self.target]))
@@ -423,14 +433,14 @@ class Case:
 
     @property
     def is_control(self) -> bool:
-        return self.fault.effect is Effect.NONE and self.writing is None
+        return self.fault.effect is Effect.NONE and not (self.writing or self.topic)
 
 
 @dataclass(slots=True)
 class Report:
     """A report, with the runs that have finished so far."""
 
-    name: str  # "failover" or "conflicts"
+    name: str  # that of its suite file, such as "failover"
     command: str
     options: dict[str, Any]  # the fields of ``RunOptions`` with which it can be resumed
     inputs: dict[str, str]  # see ``digest_with_software``

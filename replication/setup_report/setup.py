@@ -19,7 +19,7 @@ from replication.batch.sweeps import plan_for_side, with_plain_client
 from replication.errors import ConfigError
 from replication.plan.configuration import setup_phrases
 from replication.plan.drivers import lacks_health_checks
-from replication.plan.guarantees import effective_quorums
+from replication.plan.guarantees import effective_guarantees, effective_quorums
 from replication.plan.load import (
     apply_abbreviated_overrides,
     overridden_settings,
@@ -30,6 +30,7 @@ from replication.plan.model import Route
 from replication.plan.outline import describe_routing, describe_write, outline_setup
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
+from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.resolution.model_settings import subtable, system_name
 from replication.plan.resolution.plan_parts import UPDATE_BY_WORKLOAD
 from replication.plan.risks import Risk
@@ -122,6 +123,29 @@ class Setup:
 def changed(setup: Setup, overrides: Sequence[str]) -> Setup:
     """Return the setup with further overrides; raise ConfigError if it is invalid."""
     return replace(setup, scenario=setup.compile(overrides))
+
+
+def with_both_quorums(setup: Setup) -> list[Setup]:
+    """Return a quorum system with majorities and with W=R=1, unless the user has chosen them."""
+    backend, promises = setup.backend, setup.promises
+    adjustable = backend.model.adjustable if backend.model else setting_names(backend.settings_type)
+    is_chosen = any(
+        path.endswith((".w", ".r"))
+        or path.startswith(("workload.consistency", "workload.replicas"))
+        for path in setup.given
+    )
+    if is_chosen or promises.n < 2 or promises.one_order or not {"w", "r"} <= {*adjustable}:
+        return [setup]
+    prefix = f"{setup.family}.{backend.name}"
+    sizes = promises.n // 2 + 1, 1
+    both = ([f"{prefix}.w={size}", f"{prefix}.r={size}"] for size in sizes)
+    return [replace(changed(setup, each), implied=[*setup.implied, *each]) for each in both]
+
+
+def column_suffix(setup: Setup, setups: Sequence[Setup]) -> str:
+    """Return the end of a case's id: ".leaderless", or ".leaderless-2" for a further column."""
+    number = [id(each) for each in setups if each.family is setup.family].index(id(setup))
+    return f".{setup.family}" + (f"-{number + 1}" if number else "")
 
 
 def column_options(options: RunOptions, setup: Setup) -> RunOptions:
@@ -335,10 +359,12 @@ def _defaults(
     """Return the report's values for the settings that are not ``given``, by their paths."""
     defaults: dict[str, Any] = {_NODES: 3}
     kind = str({**preferred, **given}.get("workload.kind", "register"))
+    preferred = dict(preferred)
+    usual_rate = preferred.pop("workload.arrival.rate", _RATE)
     if given.get("workload.arrival.kind") != "closed":
         defaults["workload.arrival.kind"] = "open"
         if "workload.arrival.rate" not in given:
-            rate = _DATABASE_RATE if any(each.engine for each in backends) else _RATE
+            rate = _DATABASE_RATE if any(each.engine for each in backends) else usual_rate
             rate = _LIBRARY_RATE if any(each.hosted for each in backends) else rate
             defaults |= {"workload.arrival.rate": rate, "workload.arrival.spacing": "constant"}
     if "workload.clients" not in given:
@@ -441,7 +467,7 @@ def describe_column(
     Without ``with_load``, it leaves out what the rows vary: the requests and the way of writing.
     """
     plan, family, backend = setup.plan, setup.family, setup.backend
-    promises = setup.promises
+    promises, guarantees = setup.promises, effective_guarantees(plan, family, backend)
     title, sizes = backend.title, [len(plan.nodes), None, None, None]
     if promises.n and not promises.one_order:
         r, w = effective_quorums(plan, family, promises)
@@ -477,6 +503,9 @@ def describe_column(
         origin=_origin(setup),
         command=column_options(options, setup).command_line,
         has_health_checks=has_health_checks(setup),
+        designs=promises.designs,
+        is_linearizable=guarantees.one_order and guarantees.durable and guarantees.fresh,
+        has_regions=len({*plan.member_placement.regions.values()}) > 1,
     )
 
 

@@ -4,14 +4,7 @@
                        ▲ the fault begins          ▲ the load and the fault end
 
 The *transition* lasts until the timeouts of the system and of its clients have had their effect.
-The *steady state* is as long as its requests need. The first seed runs all of this, with every
-election timeout at its maximum. Further seeds have random timeouts, and end soon after the
-transition, because they only sample the interruption. In a simulation they also skip the wait for
-convergence and the final reads, unless a loss depends on the timers.
-
-Those seeds need only about 100 writes and 100 reads per second, so a much higher rate is *reduced*
-for them. If the runs at the user's rate would take many minutes, one whole run at the reduced rate
-comes first, as a preview.
+The *steady state* is as long as its requests need.
 
 The rate of a closed loop is known only afterwards. A run whose steady state had too few requests is
 therefore repeated with a longer one, as is a run whose outage lasted into it, or whose sample
@@ -20,38 +13,34 @@ cannot resolve a limit (see ``certainty``).
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from math import ceil, sqrt
-from typing import get_args
+from typing import NamedTuple, get_args
 from zlib import crc32
 
+from replication.backends.registry import load_backend
+from replication.batch.options import RunOptions
 from replication.batch.runs import CONTROL_OVERRIDE
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
-from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import overrides_any
-from replication.plan.metrics import unit_ns
 from replication.plan.plan import Plan
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
 from replication.plan.resolution.longest_timeouts import can_set_longest_timeouts
-from replication.plan.resolution.model_settings import subtable
 from replication.plan.scenario import Scenario
 from replication.plan.units import duration_text, rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
-from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId
+from replication.protocol import MILLISECOND_NS, SECOND_NS, Family, NodeId
 from replication.setup_report.certainty import (
     DATABASE_MARGIN,
     MARGIN,
     requests_to_meet,
     settle,
-    worst_judgements,
 )
 from replication.setup_report.failover_time import failover_allowance_ns
 from replication.setup_report.limits import (
     allowed_fraction,
-    counts_requests,
     is_latency,
-    is_outage,
     limited_kind,
 )
 from replication.setup_report.records import (
@@ -69,21 +58,15 @@ from replication.setup_report.records import (
 from replication.setup_report.setup import Setup
 
 LONGEST_TIMEOUTS = "run.election_timeouts=longest"
-REQUESTS, REQUESTS_OF_KIND = 300, 100  # in the steady state
+REQUESTS_OF_KIND = 100  # on which a percentage or a percentile rests
 MEASURED_NS_MAX, SIMULATED_NS_MAX = 8 * SECOND_NS, 300 * SECOND_NS  # of the steady state
-# Below this rate, an outage can end long before the next write shows it.
-WRITES_PER_S_MIN, _SAMPLED_RATE_PER_S_MAX = 20, 1000
-_REDUCED_PER_S = 100  # of the writes, and of the reads
 _REQUESTS_TO_ADAPT = 30  # from which clients learn the usual latency, or that a node has failed
 _CLOSED_LOOP_LATENCY_NS = 2 * MILLISECOND_NS
 _STEP_NS, _TAIL_NS = 100 * MILLISECOND_NS, 500 * MILLISECOND_NS
 _TRANSITION_NS_MAX, _SETTLE_NS_MAX = 600 * SECOND_NS, 120 * SECOND_NS
 # A steady state that cannot resolve a limit grows by this factor, up to these requests and times.
 _GROWTH, _RESOLVING_REQUESTS_MAX, _RESOLVING_MEASURED_NS_MAX = 4, 60_000, 60 * SECOND_NS
-# The seeds of a fault that causes an election, if its longest timeouts are not its worst case.
-_SAMPLING_SEEDS, _SAMPLING_SEEDS_NEAR_LIMIT = 5, 15
 _TIMER_SEEDS = 9_999
-_DURABILITY_LIMITS = ("durability", "lost-writes")
 _FAULT_TABLES: Mapping[Effect, Mapping[str, str]] = {
     Effect.NONE: {"kind": "pause"},  # a control run omits it
     Effect.CRASH: {"kind": "kill"},
@@ -91,6 +74,7 @@ _FAULT_TABLES: Mapping[Effect, Mapping[str, str]] = {
     Effect.SLOW: {"kind": "delay", "delay": duration_text(SLOW_NETWORK_NS)},
     Effect.RESTART: {"kind": "restart"},
     Effect.PARTITION: {"kind": "partition", "shape": "isolate"},
+    Effect.CLOCK: {"kind": "clock"},
 }
 
 
@@ -104,17 +88,25 @@ class Target:
     has_leader: bool = False
 
 
+class SampleSize(NamedTuple):
+    """The requests that a steady state has at least, unless a limit needs more."""
+
+    total: int = 300
+    writes: int = REQUESTS_OF_KIND
+    reads: int = REQUESTS_OF_KIND
+    isolated: int = REQUESTS_OF_KIND  # of the clients that are not judged
+
+
 @dataclass(frozen=True, eq=False)
 class Experiment:
-    """A case, with what is needed to plan its runs."""
+    """A case, with what is needed to plan its runs. Each seed is one whole run."""
 
     case: Case
     setup: Setup
     target: Target
     seeds: Sequence[int] = ()  # those that the user chose, instead of the usual ones
     first_seed: int = 1  # of the usual ones
-    reduced: Setup | None = None  # see ``reduced_setup``
-    has_preview: bool = False
+    sample_size: SampleSize = field(default_factory=SampleSize)
     attempts_max: int = 3  # at a steady state with enough requests
     ignored: Collection[Limit] = ()  # no run is longer for their sake
 
@@ -123,20 +115,14 @@ class Experiment:
         """Whether its latency is compared with those of runs that don't fit next to it."""
         return False
 
-    @property
-    def reads_back_every_seed(self) -> bool:
-        """Whether even the runs that sample the interruption need convergence and final reads.
+    def reads_back(self, job: Job) -> bool:
+        """Return whether a simulation waits for convergence, and reads the keys back."""
+        return True
 
-        They do if a failover can lose writes, or if a limit needs more than the requests show. So
-        do sets, counters and transactions, whose checks take the last read for the final state.
-        """
-        setup, workload = self.setup, self.setup.plan.workload
-        if not isinstance(workload, GeneratedWorkload) or workload.update is not None:
-            return True
-        promises = effective_guarantees(setup.plan, setup.family, setup.backend)
-        if promises.has_leader_per_key and not promises.durable:
-            return True
-        return not all(counts_requests(e) or e.name in _DURABILITY_LIMITS for e in setup.limits)
+    @property
+    def fault_table(self) -> dict[str, str]:
+        """The keys of its fault, except for the times."""
+        return {**_FAULT_TABLES[self.case.fault.effect], "target": self.target.selector or "n1"}
 
     @property
     def has_longest_timeouts(self) -> bool:
@@ -146,17 +132,13 @@ class Experiment:
         return can_elect and can_set_longest_timeouts(setup.plan, setup.family)
 
     def transition_ns(self, *, real: bool) -> int:
-        plan, family, effect = self.setup.plan, self.setup.family, self.case.fault.effect
+        effect = self.case.fault.effect
         if effect is Effect.NONE:
             return 0
-        clients_ns = plan.timing.operation_timeout_ns + SECOND_NS
-        if (driver := plan.drivers.get(family)) and driver.has_health_checks:
-            clients_ns += round(driver.patience_s * SECOND_NS)
-        system_ns = failover_allowance_ns(plan, family)
-        if effect is Effect.RESTART and (engine := self.setup.backend.engine):
-            system_ns += round(engine.package.start_s * SECOND_NS)
-        longest_ns = max(system_ns, clients_ns, self._time_to_adapt_ns(real=real))
-        return round_up(min(longest_ns, _TRANSITION_NS_MAX))
+        needed_ns = adaptation_ns(
+            self.setup.plan, self.setup.family, is_restart=effect is Effect.RESTART
+        )
+        return round_up(max(needed_ns, self._time_to_adapt_ns(real=real)))
 
     def _time_to_adapt_ns(self, *, real: bool) -> int:
         needed_ns = round(_REQUESTS_TO_ADAPT * SECOND_NS / rate_of(self.setup.plan))
@@ -174,7 +156,7 @@ class Experiment:
 
     def needed_requests(self) -> dict[str, int]:
         """Return the least number of writes and of reads in the steady state."""
-        needed = {"writes": REQUESTS_OF_KIND, "reads": REQUESTS_OF_KIND}
+        needed = {"writes": self.sample_size.writes, "reads": self.sample_size.reads}
         for limit in self.setup.limits:
             # A limit on a fraction may need thousands, which are spared if a short run misses it.
             if (kind := limited_kind(limit)) and is_latency(limit) and allowed_fraction(limit):
@@ -207,14 +189,12 @@ class Experiment:
                 problem += f", which begins at {duration_text(before_ns)}"
                 raise ConfigError([f"{problem}; leave it out, and the report sizes its runs"])
             return self.setup.duration_ns - before_ns
-        writes = write_fraction(plan)
+        writes, needed = write_fraction(plan), self.needed_requests()
         shares = {"writes": writes, "reads": 1 - writes}
-        of_kinds = (
-            _with_margin(n) / shares[k] for k, n in self.needed_requests().items() if shares[k]
-        )
-        of_judged = max(REQUESTS, *of_kinds)
+        of_kinds = (with_margin(needed[kind]) / shares[kind] for kind in needed if shares[kind])
+        of_judged = max(self.sample_size.total, *of_kinds, 1)
         requests = max(
-            (of_judged if is_judged else _with_margin(REQUESTS_OF_KIND)) / fraction
+            (of_judged if is_judged else with_margin(self.sample_size.isolated)) / fraction
             for fraction, is_judged in self._client_fractions()
         )
         needed_ns = round_up(requests * SECOND_NS / rate_of(plan))
@@ -232,7 +212,8 @@ class Experiment:
             for kind in figures.outages:
                 count = steady.failed[kind].total or 0 if kind in steady.failed else 0
                 if count < needed[kind]:
-                    wanted = max(_with_margin(needed[kind]), REQUESTS / len(figures.outages))
+                    share = self.sample_size.total / len(figures.outages)
+                    wanted = max(with_margin(needed[kind]), share)
                     per_request_ns = max(steady.duration_ns, _STEP_NS) / max(count, 1)
                     missing_ns = max(missing_ns, (wanted - count) * per_request_ns)
         return min(run.steady_ns + round_up(missing_ns), longest_ns) if missing_ns else 0
@@ -271,7 +252,7 @@ class Experiment:
             return 0
         for figures in run.groups:
             for sample in self.unresolved([figures], missed, growth_max):
-                wanted = 0 if sample.beyond else _with_margin(requests_to_meet(sample.allowed))
+                wanted = 0 if sample.beyond else with_margin(requests_to_meet(sample.allowed))
                 growth = max(growth, _GROWTH, wanted / max(sample.total, 1))
         return round_up(run.steady_ns * min(growth, growth_max))
 
@@ -288,77 +269,28 @@ class Experiment:
 
     def missing_runs(self, *, real: bool, missed: Collection[Limit] = ()) -> Iterator[Job]:
         """Yield each run that is still needed, given the limits that other runs have missed."""
-        case = self.case
-        if case.refusal or case.same_as:
-            return
-        done = [run for run in case.runs if run.is_simulated != real]
-        first, *further = self.usual_seeds(real=real)
-        is_longest = self.has_longest_timeouts
-        attempts = [run for run in done if run.steady_ns and not run.is_reduced]
-        if self.has_preview and not real:
-            seed = further.pop(0) if further else first
-            if not any(run.steady_ns and run.is_reduced for run in done):
-                yield Job(seed, self._at_reduced_rate().steady_ns(real=real), is_reduced=True)
-        if steady_ns := self.next_steady_ns(attempts, missed, real=real):
-            yield Job(first, steady_ns, is_longest=is_longest)
-        if case.fault.effect is not Effect.NONE:
-            sampled = {run.seed for run in done if not run.steady_ns}
-            if case.sampled_rate_per_s and first not in sampled:
-                yield Job(first, 0, is_longest=is_longest)
-            yield from (Job(s, 0, self.reduced is not None) for s in further if s not in sampled)
+        for seed in () if self.case.refusal else self.usual_seeds(real=real):
+            attempts = [r for r in self.case.runs if (r.seed, r.is_simulated) == (seed, not real)]
+            if steady_ns := self.next_steady_ns(attempts, missed, real=real):
+                yield Job(seed, steady_ns, is_longest=self.has_longest_timeouts)
 
     def usual_seeds(self, *, real: bool) -> Sequence[int]:
-        return self.seeds or range(self.first_seed, self.first_seed + self._seed_count(real=real))
-
-    def _seed_count(self, *, real: bool) -> int:
-        promises, effect = self.setup.promises, self.case.fault.effect
-        may_hit_leader = self.target.has_leader or (promises.election and not promises.has_leader)
-        if not may_hit_leader or effect in (Effect.SLOW, Effect.RESTART):
-            return 1
-        if self.setup.backend.engine:  # a database is too slow to repeat
-            return 1
-        has_regions = len({*self.setup.plan.member_placement.regions.values()}) > 1
-        if real or (self.has_longest_timeouts and not has_regions):
-            return 2
-        is_near = has_regions and self._could_miss_after_split_vote()
-        return _SAMPLING_SEEDS_NEAR_LIMIT if is_near else _SAMPLING_SEEDS
-
-    def _could_miss_after_split_vote(self) -> bool:
-        """Return whether a limit on the outage is met, but only by less than another election."""
-        election = self.setup.promises.election
-        if not election or self.case.fault.risk in self.setup.accepted:
-            return False
-        groups = (figures for run in self.case.runs for figures in run.groups)
-        margins_ns = [
-            (limit.bound - each.value) * unit_ns(limit.name)
-            for limit, each in worst_judgements(j for g in groups for j in g.judgements).items()
-            if is_outage(limit) and each.value
-        ]
-        return any(0 < margin_ns < election.timeout_max_ns for margin_ns in margins_ns)
-
-    def _at_reduced_rate(self) -> "Experiment":
-        assert self.reduced is not None, "the setup's rate is high"
-        return replace(self, setup=self.reduced)
+        return self.seeds or [self.first_seed]
 
     def turn(self, job: Job) -> tuple[int, ...]:
         """Return the place of a run in the order. Those with the same are measured together."""
-        fault, first = self.case.fault, (self.seeds or [self.first_seed])[0]
-        if not job.steady_ns:
-            return (1, job.seed, len(Effect)) if job.seed == first else (2, job.seed)
-        row = [*Effect].index(fault.effect), get_args(Scope).index(fault.scope)
-        return (0, 0, *row) if job.is_reduced else (1, job.seed, *row)
+        fault = self.case.fault
+        return 1, job.seed, [*Effect].index(fault.effect), get_args(Scope).index(fault.scope)
 
     def scenario_of(self, job: Job, *, real: bool) -> Scenario:
-        experiment = self._at_reduced_rate() if job.is_reduced else self
-        return experiment.scenario(job.steady_ns, real=real, is_longest=job.is_longest)
+        return self.scenario(job.steady_ns, real=real, is_longest=job.is_longest)
 
     def scenario(self, steady_ns: int, *, real: bool, is_longest: bool = False) -> Scenario:
         """Return the scenario of a run; without a steady state, it samples the interruption."""
         setup, fault = self.setup, self.case.fault
         start_ns, transition_ns = self.fault_start_ns(real=real), self.transition_ns(real=real)
         length_ns = transition_ns + (steady_ns or _TAIL_NS)
-        table = {**_FAULT_TABLES[fault.effect], "target": self.target.selector or "n1"}
-        table["at"] = duration_text(start_ns)
+        table = {**self.fault_table, "at": duration_text(start_ns)}
         if fault.effect is not Effect.RESTART:
             table["for"] = duration_text(length_ns)
         overrides = [
@@ -377,11 +309,15 @@ class Experiment:
         if not steady_ns and self.case.sampled_rate_per_s:
             overrides.append(f"workload.arrival.rate={rate_text(self.case.sampled_rate_per_s)}")
         if setup.backend.engine and not overrides_any(setup.scenario.overrides, ["run.settle"]):
-            # TCP doubles its time between retransmissions, so a connection may stay silent as long.
-            settle_ns = min(setup.plan.timing.settle_ns + length_ns, _SETTLE_NS_MAX)
-            overrides.append(f"run.settle={duration_text(settle_ns)}")
+            overrides.append(f"run.settle={duration_text(settle_ns(setup.plan, length_ns))}")
         scenario = setup.compile(overrides)
         return replace(scenario, plan=replace(scenario.plan, question=""))
+
+
+def chosen_seeds(options: RunOptions) -> tuple[Sequence[int], int]:
+    """Return the ``seeds`` and the ``first_seed`` of an experiment."""
+    numbers = options.seed_numbers or ()
+    return (numbers if options.seed is None else ()), (numbers or [1])[0]
 
 
 def new_case(name: str, column: int, setup: Setup, fault: Fault, target: Target) -> Case:
@@ -395,39 +331,23 @@ def splits_clients(fault: Fault) -> bool:
     return fault.effect is Effect.PARTITION or fault.scope == "region"
 
 
-def sampled_rate_per_s(setup: Setup) -> float:
-    """Return the rate that shows an interruption, if that of the setup is too low; otherwise 0.
+def adaptation_ns(plan: Plan, family: Family, *, is_restart: bool = False) -> int:
+    """Return the time after which the timeouts of a system and of its clients have had effect."""
+    clients_ns = plan.timing.operation_timeout_ns + SECOND_NS
+    if (driver := plan.drivers.get(family)) and driver.has_health_checks:
+        clients_ns += round(driver.patience_s * SECOND_NS)
+    system_ns = failover_allowance_ns(plan, family)
+    if is_restart and (engine := load_backend(plan.backends[family].path).engine):
+        system_ns += round(engine.package.start_s * SECOND_NS)
+    return min(max(system_ns, clients_ns), _TRANSITION_NS_MAX)
 
-    A library such as raftos cannot serve a higher rate.
+
+def settle_ns(plan: Plan, fault_ns: int) -> int:
+    """Return the time that a database gets to take a node back after a fault of that length.
+
+    TCP doubles its time between retransmissions, so a connection may stay silent as long.
     """
-    plan = setup.plan
-    if plan.closed_loop or setup.backend.hosted:
-        return 0
-    needed = min(ceil(WRITES_PER_S_MIN / (write_fraction(plan) or 1)), _SAMPLED_RATE_PER_S_MAX)
-    return needed if needed > rate_of(plan) else 0
-
-
-def reduced_setup(setup: Setup) -> Setup | None:
-    """Return the setup with at most 100 writes/s and 100 reads/s; None if that saves little."""
-    plan, writes = setup.plan, write_fraction(setup.plan)
-    if plan.closed_loop or not isinstance(plan.workload, GeneratedWorkload):
-        return None
-    rate_per_s, mix = rate_of(plan), subtable(plan.scenario, "workload").get("mix")
-    overrides = []
-    if mix:
-        rates = {kind: rate_per_s * share for kind, share in mix.items()}
-        for kind in rates:
-            of_same_kind = rate_per_s * (1 - writes if kind == "get" else writes)
-            rates[kind] *= _REDUCED_PER_S / max(of_same_kind, _REDUCED_PER_S)
-        reduced_per_s = sum(rates.values())
-        shares = {kind: round(rate / reduced_per_s, 8) for kind, rate in rates.items()}
-        overrides.append(f"workload.mix={toml_value(shares)}")
-    else:
-        reduced_per_s = _REDUCED_PER_S / (writes or 1)
-    if 2 * reduced_per_s > rate_per_s:
-        return None
-    overrides.append(f"workload.arrival.rate={rate_text(round(reduced_per_s))}")
-    return replace(setup, scenario=setup.compile(overrides), duration_ns=0)
+    return min(plan.timing.settle_ns + fault_ns, _SETTLE_NS_MAX)
 
 
 def rate_of(plan: Plan) -> float:
@@ -444,7 +364,7 @@ def write_fraction(plan: Plan) -> float:
     return workload.write_fraction if isinstance(workload, GeneratedWorkload) else 0.5
 
 
-def _with_margin(requests: float) -> float:
+def with_margin(requests: float) -> float:
     """Return a mean that leaves at least so many ``requests`` if their number is random."""
     return requests + 3 * sqrt(requests)
 

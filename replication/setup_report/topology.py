@@ -4,14 +4,12 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from replication.backends.registry import load_backend
-from replication.plan.faults import ALL_TARGETS, PLACE_ROLES, TargetRole, parse_target
-from replication.plan.model import FaultKind
+from replication.plan.faults import TargetRole
 from replication.plan.plan import Plan
 from replication.protocol import MILLISECOND_NS, Family, NodeId
 
 # A tenth of the lowest threshold of a slow request. Availability zones differ by less.
 ROUND_TRIP_DIFFERENCE_NS_MAX = 5 * MILLISECOND_NS
-_SILENCING = FaultKind.KILL, FaultKind.PAUSE, FaultKind.PARTITION
 
 
 def are_nodes_alike(plan: Plan) -> bool:
@@ -99,42 +97,6 @@ def first_leader(plan: Plan) -> NodeId:
     preferred = load_backend(choice.path).preferred_leaders
     chosen = preferred(choice.settings) if preferred else ()
     return chosen[0] if chosen else default_leader(plan)
-
-
-def causes_election(plan: Plan) -> bool:
-    """Return whether a fault kills, pauses or isolates the leader, alone or with its place."""
-    for fault in plan.faults:
-        if fault.kind in _SILENCING and Family.LEADER in fault.targets:
-            target = parse_target(fault.targets[Family.LEADER])
-            nodes = plan.placement.expand(target.arguments, plan.nodes)
-            if target.role in (TargetRole.LEADER, *PLACE_ROLES) or first_leader(plan) in nodes:
-                return True
-    return False
-
-
-def spares_leader_and_majority(plan: Plan) -> bool:
-    """Return whether the faults hit the same minority with every seed, and never the leader."""
-    leader, affected = first_leader(plan), set[NodeId]()
-    for fault in plan.faults:
-        target = parse_target(fault.targets.get(Family.LEADER, ALL_TARGETS))
-        if target.role is TargetRole.NAMED:
-            affected.update(plan.placement.expand(target.arguments, plan.nodes))
-        elif target.role is TargetRole.NEAREST_FOLLOWER and (node := _nearest_follower(plan)):
-            affected.add(node)
-        else:
-            return False
-    return bool(leader) and leader not in affected and 2 * len(affected) < len(plan.nodes)
-
-
-def _nearest_follower(plan: Plan) -> NodeId:
-    """Return the node that is nearest to the first leader; "" if the seed has to choose one."""
-    leader, place_of = first_leader(plan), plan.member_placement.innermost
-    if leader not in place_of:
-        return ""
-    followers = (node for node in plan.nodes if node != leader)
-    trips_ns = {n: plan.round_trips.get((place_of[leader], place_of[n]), 0) for n in followers}
-    nearest = [node for node, trip_ns in trips_ns.items() if trip_ns == min(trips_ns.values())]
-    return nearest[0] if len(nearest) == 1 else ""
 
 
 def masks_followers(plan: Plan) -> bool:

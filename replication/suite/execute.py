@@ -1,39 +1,27 @@
-"""Runs the cases of a suite: first on real processes, then the simulations on all cores.
+"""Runs the cases of a suite: first on real processes, then the simulations on all cores."""
 
-Only the simulations that a first page needs run before the measurements.
-"""
-
-import time
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence, Set
-from contextlib import closing
+from collections.abc import Callable, Hashable, Sequence, Set
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from replication.analysis.findings import RunFindings
-from replication.batch.capacity import Resources, machine_capacity
-from replication.batch.estimate import START_S, Pace, format_estimate, simulation_seconds
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.batch.estimate import format_estimate
 from replication.batch.execute import Batch
+from replication.batch.report_execution import ReportExecution
 from replication.batch.report_folder import (
-    CLUSTERS,
-    compress_run,
     delete_cluster_data,
-    delete_node_data,
     save_findings,
 )
-from replication.batch.rounds import seconds_left
 from replication.batch.runs import (
     PlannedRun,
 )
-from replication.batch.saving import Outcome, is_evidence
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
 from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
-from replication.suite.folder import write_first_page
 from replication.suite.planner.cases import Case
 from replication.suite.results import RUNS, Results, Role, write_results
 from replication.suite.schedule import Schedule
-from replication.util.portability import interrupts_postponed, usable_cores
 from replication.wording.notes import Note
 
 TOO_BUSY = "too-busy"  # the kind of a note
@@ -51,7 +39,6 @@ class SuiteProgress:
     real_seconds_left: float
     pending: Set[str] = frozenset()  # the cases that wait for a run other than a control run
     running: Sequence[tuple[str, Progress]] = ()  # the case id and the progress of each cluster
-    first_page: Path | None = None  # the report, if it has been written before the last run
 
     def seconds_left(self) -> float:
         """Estimate the remaining time."""
@@ -63,38 +50,26 @@ class SuiteProgress:
         return format_estimate(self.seconds_left())
 
 
-class Execution:
+class Execution(ReportExecution):
     """Executes the runs that ``results`` lacks, and updates ``suite.json`` after each.
 
     If the machine is too busy for a valid measurement of even one cluster, the remaining
     measurements are left for ``--resume``. Simulations stand in for them, except for throughputs.
     Only the other experiments of a system that cannot be simulated are still measured.
-
-    A run that fails adds to ``errors``, and the others continue. The loss of a machine ends the
-    execution.
     """
 
     def __init__(self, schedule: Schedule, results: Results, folder: Path) -> None:
-        self.errors: list[str] = []
-        self._schedule, self._results, self._folder = schedule, results, folder
-        self._waiting = dict.fromkeys([*schedule.measurements, *schedule.simulations])
-        self._running: dict[PlannedRun, Progress] = {}
+        request = results.request
+        super().__init__(folder, serial=request.serial, keep_runs=request.keep_runs)
+        self._schedule, self._results = schedule, results
+        self._waiting.update(dict.fromkeys([*schedule.measurements, *schedule.simulations]))
+        self._rounds = schedule.rounds(self._capacity)
         self._finished: dict[Hashable, RunFindings] = {}  # before the suite was resumed
         self._positions: dict[str, tuple[bool, int, int]] = {}  # by the name of the run's folder
         self._fallbacks = set(filter(schedule.is_fallback, schedule.simulations))
         self._postponed: set[PlannedRun] = set()  # measurements for which the machine was too busy
-        self._has_lost_machine = False
-        self._first_page: Path | None = None
-        self._early = (
-            schedule.simulations_before_measurements() if results.suite.has_first_page else []
-        )
-
-        # The estimate of the remaining time.
-        self._done = 0
-        self._cores = usable_cores()  # that simulate
-        capacity = Resources() if results.request.serial else machine_capacity()
-        self._expected_rounds = schedule.rounds(capacity)
-        self._simulation_pace, self._measurement_pace = Pace(), Pace()
+        self._on_progress: Callable[[SuiteProgress], None] = lambda _: None
+        self._latest: SuiteProgress | None = None
 
     def resume(self) -> None:
         """Read the findings of the runs that have already finished, and write ``suite.json``."""
@@ -103,67 +78,27 @@ class Execution:
             keys = (key._replace(case_id=case.id) for case in self._schedule.served_cases(run))
             if name := next(filter(None, (self._results.finished.get(str(k)) for k in keys)), ""):
                 self._finished[key] = run_directory.read_findings(self._folder / RUNS / name)
-                self._add(run, name, self._finished[key])
+                self._add_named(run, name, self._finished[key])
                 self._skip([run])
         self._store()
 
     def run(self, workers: WorkerSpec, on_progress: Callable[[SuiteProgress], None]) -> None:
         """Execute all runs. After any exception, the results have those that had finished."""
-        self._results.is_running = True
+        self._results.is_running, self._on_progress = True, on_progress
         try:
-            self._run(workers, on_progress)
+            self._run(self._open_batch(workers))
         finally:
             self._results.is_running = False
 
-    def _run(self, workers: WorkerSpec, on_progress: Callable[[SuiteProgress], None]) -> None:
+    def _run(self, batch: Batch) -> None:
+        batch.finished = self._finished
         is_small = sum(not run.real for run in self._schedule.keys) <= SIMULATIONS_WITH_FILES_MAX
-        is_first_page = self._results.remainder is not None  # of a large built-in report
-        batch = Batch(self._folder / RUNS, workers, finished=self._finished)
-        if (is_first_page or not is_small) and not self._results.request.keep_runs:
+        if not (is_small or self._keep_runs):
             batch.save, batch.saves_all_histories = save_findings, False
             batch.writes_all_pages = False
-
-        batch.serial, batch.clusters = self._results.request.serial, self._folder / CLUSTERS
-        if isinstance(workers, int) and workers:
-            self._cores = min(workers, self._cores)
-        batch.is_wanted = self._waiting.__contains__
-        latest = self.progress()
-
-        def on_run_progress(run: PlannedRun, progress: Progress) -> None:
-            if progress.stage is Stage.STARTING:  # a round that is repeated has not been recorded
-                self._running = {
-                    r: p for r, p in self._running.items() if p.stage is not Stage.DONE
-                }
-            self._running[run] = progress
-            on_progress(replace(latest, activity=self._activity(), running=self._running_cases()))
-
-        def execute(runs: Sequence[PlannedRun], pace: Pace) -> None:
-            nonlocal latest
-            wanted = [run for run in runs if run in self._waiting or run.key in self._finished]
-            since_s, left_s = time.monotonic(), self._planned_seconds(wanted)
-            with closing(batch.attempt(wanted)) as outcomes:
-                for group in self._group_pairs(outcomes):
-                    with interrupts_postponed():
-                        for run, outcome in group.items():
-                            self._running.pop(run, None)
-                            self._record(run, outcome, was_busy=_was_too_busy(group))
-                        self._write_first_page_if_ready()
-                    # The estimate falls when a round has ended, but also when runs are skipped.
-                    before_s, left_s = left_s, self._planned_seconds(wanted)
-                    is_given_up = bool(self._postponed) and pace is self._measurement_pace
-                    if left_s < before_s and not is_given_up:
-                        pace.record(before_s - left_s, time.monotonic() - since_s)
-                        since_s = time.monotonic()
-                    on_progress(latest := self.progress())
-
-        batch.on_run_progress = on_run_progress
-        on_progress(latest)
-        if self._early:
-            execute(self._early, self._simulation_pace)
-        execute(self._schedule.measurements, self._measurement_pace)
-        self._running = {}
-        needs_evidence = self.errors or self._results.verdict is Verdict.VIOLATED
-        if not (needs_evidence or self._results.request.keep_runs):
+        self._show(has_news=True)
+        self._execute(batch, self._wanted(self._schedule.measurements))
+        if not (self.errors or self._results.verdict is Verdict.VIOLATED or self._keep_runs):
             delete_cluster_data(self._folder)
         if self._has_lost_machine:
             return
@@ -171,35 +106,18 @@ class Execution:
             self._skip([*self._fallbacks])
         self._fallbacks = set()
         self._store()
-        on_progress(self.progress())
-        execute(self._schedule.simulations, self._simulation_pace)
+        self._show(has_news=True)
+        self._execute(batch, self._wanted(self._schedule.simulations))
 
-    def _group_pairs(
-        self, outcomes: Iterable[tuple[PlannedRun, Outcome]]
-    ) -> Iterator[dict[PlannedRun, Outcome]]:
-        """Yield each run by itself, but the two measurements of a pair in slices together.
+    def _wanted(self, runs: Sequence[PlannedRun]) -> list[PlannedRun]:
+        """Return the runs that wait, and the finished ones whose targets the others may need."""
+        return [run for run in runs if run in self._waiting or run.key in self._finished]
 
-        Those took turns on the same machine, so if it was too busy for one, neither is valid.
-        """
-        group: dict[PlannedRun, Outcome] = {}
-        for run, outcome in outcomes:
-            group[run] = outcome
-            partners = (other for other in self._waiting if other.turn == run.turn)
-            is_paired = run.real and run.scenario.plan.slices is not None
-            if not is_paired or all(other in group for other in partners):
-                yield group
-                group = {}
-        if group:
-            yield group
-
-    def _write_first_page_if_ready(self) -> None:
-        """Write the page once, as soon as only other experiments remain to be run."""
-        if self._first_page or not self._results.suite.has_first_page:
-            return
-        left = self._runs_left()
-        if left and not any(map(self._schedule.is_for_main_chart, left)):
-            write_first_page(self._folder, self._results)
-            self._first_page = self._folder / run_directory.PAGE
+    def _show(self, *, has_news: bool) -> None:
+        if has_news or self._latest is None:
+            self._latest = self.progress()
+        running = self._running_cases()
+        self._on_progress(replace(self._latest, activity=self._activity(), running=running))
 
     def _needs_fallbacks(self) -> bool:
         """Return whether a measurement is missing for which a simulation can stand in.
@@ -211,41 +129,20 @@ class Execution:
             for run in self._schedule.measurements
         )
 
-    def _record(self, run: PlannedRun, outcome: Outcome, *, was_busy: bool) -> None:
-        case, results = self._schedule.case(run), self._results
-        if isinstance(outcome, Exception):
-            self._fail(case, str(outcome))
-        elif (side := outcome.sides[case.family]).interrupted:
-            return
-        elif side.machine.failure:
-            self._has_lost_machine = True
-            text = f"The suite ended early: {side.machine.failure}."
-            results.notes.append(Note("ended-early", text))
-            return
-        elif side.problems:
-            self._fail(case, f"{side.problems[0]} ({outcome.again})")
-        elif was_busy and self._may_postpone(run) and not is_evidence(outcome):
-            self._postpone_measurements(run)
-        else:
-            self._add(run, Path(outcome.folder or "").name, outcome)
-        self._skip([run])
-        self._done += 1
-        self._store()
-        if not (isinstance(outcome, Exception) or side.problems or results.request.keep_runs):
-            folder = Path(outcome.folder or "")
-            if side.verdict is not Verdict.VIOLATED:
-                delete_node_data(folder)
-            compress_run(folder)
-
     def _may_postpone(self, run: PlannedRun) -> bool:
         """Return whether a run is a measurement that is dropped if the machine is too busy."""
         case = self._schedule.case(run)
         return run.real and (case.simulate or case.saturates)
 
-    def _postpone_measurements(self, busy: PlannedRun) -> None:
-        """Leave ``busy``, and all later measurements that need an idle machine, for a resume."""
-        runs = [busy, *filter(self._may_postpone, self._waiting)]
-        cases = [self._schedule.case(run) for run in runs]
+    def _is_too_busy(self, run: PlannedRun, side: SideFindings) -> bool:
+        return side.machine.is_disturbed if run.needs_idle_machine else side.machine.too_busy
+
+    def _postpone(self, run: PlannedRun) -> bool:
+        """Leave a run, and all later measurements that need an idle machine, for a resume."""
+        if not self._may_postpone(run):
+            return False
+        runs = [run, *filter(self._may_postpone, self._waiting)]
+        cases = [self._schedule.case(each) for each in runs]
         if not self._postponed:
             self._results.notes.append(_busy_note(cases))
         self._postponed.update(runs)
@@ -253,14 +150,22 @@ class Execution:
         for case in cases:
             if case.saturates:
                 self._results.set_unavailable(case.id, "the machine was too busy")
+        return True
 
-    def _fail(self, case: Case, error: str) -> None:
+    def _warn(self, text: str) -> None:
+        self._results.notes.append(Note("ended-early", text))
+
+    def _fail(self, run: PlannedRun, error: str) -> None:
+        case = self._schedule.case(run)
         self.errors.append(f"{case.id}: {error}")
         cause = error.partition("\n")[0]  # the other lines quote a node's log
         self._results.notes.append(Note("problem", f"A run of {case.system} failed: {cause}"))
         self._results.set_unavailable(case.id, f"the run failed: {cause}")
 
-    def _add(self, run: PlannedRun, name: str, findings: RunFindings) -> None:
+    def _add(self, run: PlannedRun, findings: RunFindings) -> None:
+        self._add_named(run, Path(findings.folder or "").name, findings)
+
+    def _add_named(self, run: PlannedRun, name: str, findings: RunFindings) -> None:
         """Add a run to its cases, in the order of the seeds and the choices."""
         key = self._schedule.keys[run]
         role: Role = "controls" if key.control else "measured" if key.real else "simulated"
@@ -287,28 +192,18 @@ class Execution:
     def progress(self) -> SuiteProgress:
         """Return the current state, with an estimate of the remaining time."""
         left = self._runs_left()
-        simulations_s = simulation_seconds(left, self._cores)
-        measurements_s = seconds_left(self._expected_rounds, self._waiting)
-        if left and not self._done:
-            simulations_s += START_S
+        simulations_s, measurements_s = self._seconds_left(left)
         keys = (self._schedule.keys[run] for run in left)
         pending = {key.case_id for key in keys if not key.control}
         return SuiteProgress(
             self._activity(),
             self._done,
             total=self._done + len(left),
-            simulated_seconds_left=self._simulation_pace.corrected(simulations_s),
-            real_seconds_left=self._measurement_pace.corrected(measurements_s),
+            simulated_seconds_left=simulations_s,
+            real_seconds_left=measurements_s,
             pending=pending,
             running=self._running_cases(),
-            first_page=self._first_page,
         )
-
-    def _planned_seconds(self, runs: Sequence[PlannedRun]) -> float:
-        """Return the first estimate for those of ``runs`` that have not finished."""
-        waiting = {run for run in runs if run in self._waiting}
-        measurements_s = seconds_left(self._expected_rounds, waiting)
-        return measurements_s + simulation_seconds(waiting, self._cores)
 
     def _activity(self) -> str:
         """Name the experiments that are running, or else those that run next."""
@@ -327,11 +222,9 @@ class Execution:
 
         The rounds are not in the order of the schedule if they share database clusters.
         """
-        if any(run in self._waiting for run in self._early):
-            return []
         if running := [run for run, each in self._running.items() if each.stage is not Stage.DONE]:
             return [run for run in self._schedule.measurements if run in running]
-        for each in self._expected_rounds:
+        for each in self._rounds:
             if runs := [r for r in each.runs if r in self._waiting and r not in self._running]:
                 return runs
         return []
@@ -345,14 +238,6 @@ class Execution:
     def _running_cases(self) -> list[tuple[str, Progress]]:
         runs = (run for run in self._schedule.measurements if run in self._running)
         return [(self._schedule.case(run).id, self._running[run]) for run in runs]
-
-
-def _was_too_busy(group: Mapping[PlannedRun, Outcome]) -> bool:
-    for run, outcome in group.items():
-        for side in () if isinstance(outcome, Exception) else outcome.sides.values():
-            if side.machine.is_disturbed if run.needs_idle_machine else side.machine.too_busy:
-                return True
-    return False
 
 
 def _busy_note(postponed: Sequence[Case]) -> Note:

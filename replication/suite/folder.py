@@ -5,19 +5,11 @@ from pathlib import Path
 from typing import Any
 
 from replication.batch.report_folder import label_runs, write_document
-from replication.report.documents.html import to_html
-from replication.report.storage import run_directory
 from replication.setup_report import outputs
 from replication.suite.first_pages import page_of
 from replication.suite.planner.cases import NO_FAULT_LABEL
 from replication.suite.report.compose import compose
 from replication.suite.results import Results, write_results
-
-
-def write_first_page(folder: Path, results: Results) -> None:
-    """Write the page of a suite that is still running, with the results that it has so far."""
-    results.find_pages(folder)
-    run_directory.write_page(folder, to_html(compose(results)))
 
 
 def write_reports(folder: Path, results: Results) -> None:

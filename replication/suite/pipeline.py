@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from replication.analysis.metrics.lookup import metrics_row
-from replication.batch.options import MAIN, RunOptions
+from replication.batch.options import COMPARISON, MAIN, RunOptions
 from replication.batch.report_folder import (
     create_folder,
     delete_unfinished_runs,
@@ -22,11 +22,11 @@ from replication.plan.setup_tables import split_sources
 from replication.plan.validation.model_limits import NotModelled
 from replication.protocol import Family
 from replication.report.documents.series import Run, Series
-from replication.suite.definition.load import DEFAULT_SUITE, suite_of_scenarios
+from replication.suite.definition.load import suite_of_scenarios
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import write_reports
-from replication.suite.planner.cases import NEEDLESS, Case, refusing_models
+from replication.suite.planner.cases import REPEATS, Case, refusing_models
 from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.results import Results
 from replication.suite.schedule import Schedule
@@ -68,7 +68,7 @@ def make_request(options: RunOptions) -> Request:
         keep_runs=options.keep_runs,
         hosts=options.hosts or "",
         serial=options.serial,
-        sources=sources or [DEFAULT_SUITE],
+        sources=sources or [COMPARISON],
         setup=setup,
     )
 
@@ -82,7 +82,7 @@ def plan_suite(
     """
     names = request.sources
     if path := find_suite(names[0]) if len(names) == 1 else None:
-        scope = plan_scope(path, request, options.sections, full=options.full)
+        scope = plan_scope(path, request, options.sections)
     else:
         scope = plan_sections(suite_of_scenarios(names, options.control), request, options.sections)
     cases = scope.cases
@@ -111,7 +111,7 @@ def require_chosen_systems(suite: Suite, request: Request, cases: Sequence[Case]
         own = [case for case in cases if case.family == side and not case.fixed_system]
         if own and not any(case.runs or case.refusal for case in own):
             reasons = [case.unavailable for case in own]
-            reasons = [reason for reason in reasons if reason not in NEEDLESS] or reasons
+            reasons = [reason for reason in reasons if reason != REPEATS] or reasons
             raise ConfigError([*dict.fromkeys(reasons)])
 
 

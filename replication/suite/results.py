@@ -21,19 +21,18 @@ from replication.checker.findings import worst_verdict
 from replication.errors import ConfigError
 from replication.history.outline import PlaceNoun
 from replication.plan.configuration import setup_phrases
-from replication.plan.load import overrides_any
+from replication.plan.load import find_suite, is_shipped, overrides_any
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.notes.hosts import is_driver_saturated
 from replication.report.storage import run_directory
 from replication.setup_report.records import Report
 from replication.setup_report.storage import list_cases, run_names, write_report_file
-from replication.suite.case_fault import CaseFault, planned_fault
 from replication.suite.definition.references import Reference
 from replication.suite.definition.schema import Suite
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.first_pages import page_of
-from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.cases import REPEATS, Case
 from replication.suite.planner.expectations import has_own_expectations
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.user_setup.request import Request
@@ -71,18 +70,8 @@ class StoredCase:
     place_noun: PlaceNoun = "region"  # "zone" if the places in ``placement`` are zones
     refusal: str = ""  # see ``Case.refusal``
     settings: list[str] = field(default_factory=list)  # see ``setup_phrases``
-    fault: CaseFault | None = None  # None: it has no fault, or was not planned
     is_needless: bool = False  # it has nothing to show for the setup, so no report misses it
     has_expectations: bool = False  # see ``has_own_expectations``
-
-
-@dataclass(frozen=True, slots=True)
-class Remainder:
-    """What ``--full`` adds to a built-in report that has only its first page."""
-
-    topics: str  # a few words
-    sections: list[str]  # their titles
-    seconds: int | None  # an estimate; None if the request does not fit the other experiments
 
 
 @dataclass(slots=True)
@@ -96,7 +85,6 @@ class Results:
     # If true, ``report.md`` also has the parts that the page collapses. ``--full`` sets this, and
     # it is stored so that a later ``report --fresh`` keeps those parts.
     full_markdown: bool = False
-    remainder: Remainder | None = None  # None: the suite ran whole, or the user chose its sections
     # The remaining fields are for resuming the suite.
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     finished: dict[str, str] = field(default_factory=dict)  # identity of a run -> its folder's name
@@ -108,7 +96,7 @@ class Results:
     findings: dict[str, list[RunFindings]] = field(default_factory=dict, init=False)  # by case
     pages: dict[str, str] = field(default_factory=dict, init=False)  # by ``Run.href``
     folder: Path | None = field(default=None, init=False)  # None until ``find_pages``
-    # The page above the sections of the failover or conflict report, which has its own file.
+    # The page above the sections of a built-in report, which has its own file.
     first_page: Report | None = field(default=None, init=False)
 
     def __post_init__(self) -> None:
@@ -130,6 +118,11 @@ class Results:
     def command(self) -> str:
         """The command line that repeats the suite."""
         return self.request.command
+
+    @property
+    def is_built_in(self) -> bool:
+        """Whether the suite comes with the tool."""
+        return any((path := find_suite(name)) and is_shipped(path) for name in self.request.sources)
 
     def resume_command(self, *options: str) -> str:
         """Return the command line that continues this report, whichever report ran last."""
@@ -329,7 +322,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
             designs=case.designs,
             fixed_system=case.fixed_system,
             refusal=case.refusal,
-            is_needless=case.unavailable in NEEDLESS,
+            is_needless=case.unavailable == REPEATS,
             has_expectations=has_own_expectations(case, suite, request),
             setup=describe_setup(case.scenario.plan, case.family) if case.scenario else {},
         )
@@ -344,7 +337,6 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         own.settings = setup_phrases(
             plan, case.family, load_backend(plan.backends[case.family].path)
         )
-        own.fault = planned_fault(plan, case.family)
         if request.setup:
             own.replaced = replaced_settings(request.setup, request.overrides, plan, case.family)
             own.added = added_settings(request.setup, request.overrides, plan, case.family)
@@ -370,7 +362,6 @@ def write_results(folder: Path, results: Results) -> None:
         "inputs": results.inputs,
         "directory": results.directory,
         "full_markdown": results.full_markdown,
-        "remainder": to_builtins(results.remainder),
         "warnings": [note.text for note in results.notes],
         "cases": to_builtins(results.cases),
         "suite": results.suite.model_dump(exclude_defaults=True),
@@ -395,7 +386,7 @@ def read_results(folder: Path) -> Results:
             raise ValueError(f"its format is {record['format']}, expected {FORMAT}")
         for key in ("cases", "finished"):
             record[key] = {k: v for k, v in record[key].items() if not k.startswith(FIRST_PAGE)}
-        stored = {case_id: _read_case(case) for case_id, case in record["cases"].items()}
+        stored = {case_id: StoredCase(**case) for case_id, case in record["cases"].items()}
         names = {case_id: case.runs for case_id, case in stored.items()}
         for case in stored.values():
             case.runs = {}
@@ -408,8 +399,6 @@ def read_results(folder: Path) -> Results:
         notes = [Note("execution", text) for text in record["warnings"]]
         results = Results(suite, request, stored, notes, **resumable)
         results.full_markdown = record["full_markdown"]
-        if remainder := record["remainder"]:
-            results.remainder = Remainder(**remainder)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise ConfigError([f"{path} cannot be read: {error}"]) from None
     for case_id, by_role in names.items():
@@ -419,8 +408,3 @@ def read_results(folder: Path) -> Results:
                 results.add_run(case_id, role, name, findings, position)
     results.find_pages(folder)
     return results
-
-
-def _read_case(record: dict[str, Any]) -> StoredCase:
-    fault = record.pop("fault")
-    return StoredCase(**record, fault=fault and CaseFault(**fault))

@@ -6,8 +6,8 @@ have the same ``at``, ``target`` and ``shape``.
 
 The variants of an experiment are measured at the same time, as far as they fit (``batch.rounds``).
 Of those with CPU shares or slices, only the two runs of a ratio are, so that changes in the speed
-of the machine affect both. The impact table of a first page has the latencies of many runs,
-which cannot all have the same neighbours, so each run of its experiments is measured alone.
+of the machine affect both. A section with a failover or conflict report has the latencies of many
+runs, which cannot all have the same neighbours, so each run of its experiments is measured alone.
 
 Consecutive experiments with the same cluster settings reuse their clusters. A measured case is
 simulated only if it is compared with a simulated one, or if a measurement is missing.
@@ -60,7 +60,7 @@ class Schedule:
         self._suite, self._request = suite, request
         self._cases = {case.id: case for case in cases}
         self._sharing_control = _group_by_control(cases)
-        self._measured_alone = _experiments_in_impact_tables(suite)
+        self._measured_alone = _experiments_of_reports(suite)
         self.keys: dict[PlannedRun, RunKey] = {}
         self.simulations = self._main_charts_first([*self._plan(real=False)])
         self.measurements = self._order_by_priority([*self._plan(real=True)])
@@ -82,12 +82,6 @@ class Schedule:
     def is_for_main_chart(self, run: PlannedRun) -> bool:
         """Return whether the suite's summary or its figure shows the result of a run."""
         return not self.keys[run].control and self.case(run).priority <= _FIGURE_PRIORITY
-
-    def simulations_before_measurements(self) -> list[PlannedRun]:
-        """Return the simulations that the main results need even if every measurement succeeds."""
-        needed = [run for run in self.simulations if not self.is_fallback(run)]
-        first = self._for_main_charts(needed) if self.measurements else set()
-        return [run for run in needed if run in first]
 
     def _for_main_charts(self, runs: Sequence[PlannedRun]) -> set[PlannedRun]:
         """Return the simulations of the main results, with those that choose their targets."""
@@ -145,9 +139,7 @@ class Schedule:
             # A control run is obtained in the same way as the runs that it is compared with. The
             # order of the file keeps the two designs adjacent, so that little drift lies between.
             for case in (case for case in cases if case.id in seeds):
-                # Further elections need no further controls.
-                as_control = replace(case, measured_runs=1, depends_on_seed=True)
-                own = self._seeds(experiment, as_control, real=real)
+                own = self._seeds(experiment, case, real=real)
                 for seed, _ in own if case.id in tested_controls else own[:1]:
                     if case.control and (case.id, seed) not in controlled:
                         controlled.update((c.id, seed) for c in self._sharing_control[case.id])
@@ -164,8 +156,6 @@ class Schedule:
             self._request,
             real=real,
             choice_count=len(case.choices),
-            measured_runs=case.measured_runs,
-            depends_on_seed=case.depends_on_seed,
         )
 
     def _plan_run(self, experiment: ExperimentTable, key: RunKey, turn: Hashable) -> PlannedRun:
@@ -195,13 +185,10 @@ class Schedule:
         return replace(scenario, plan=replace(scenario.plan, title=title, question=""))
 
 
-def _experiments_in_impact_tables(suite: Suite) -> set[str]:
-    """Return the experiments of an impact table on the first page, and of the report sections."""
-    selectors = [name for chart in suite.main_charts if chart.is_impact for name in chart.selectors]
-    for section in suite.section:
-        if section.report in ("failover", "conflicts"):
-            selectors += section.of
-    return {selector.partition(".")[0] for selector in selectors}
+def _experiments_of_reports(suite: Suite) -> set[str]:
+    """Return the experiments of the sections that have a failover or conflict report."""
+    sections = (each for each in suite.section if each.report in ("failover", "conflicts"))
+    return {selector.partition(".")[0] for section in sections for selector in section.of}
 
 
 def _runs_only_in_pairs(case: Case) -> bool:

@@ -1,4 +1,4 @@
-"""Runs the failover or conflict report: its first page, and on request its suite's sections.
+"""Runs a built-in report: its first page, and on request its suite's sections.
 
 Both parts share one folder and one page. ``first_pages`` names the code of the first.
 """
@@ -105,9 +105,8 @@ class SetupReport:
     ) -> None:
         """Execute the runs that the first page lacks, and write it, even after Ctrl-C."""
         folder, page = self.folder, self.page
-        execution = Execution(
-            PAGES[page.name], page, self.experiments, options, folder, self.errors
-        )
+        execution = Execution(PAGES[page.name], page, self.experiments, options, folder)
+        self.errors = execution.errors
 
         def publish() -> None:
             outputs.write_page(folder, page_of(page))

@@ -55,7 +55,7 @@ class _Index(msgspec.Struct):
     cases: dict[str, _Case]
     missing: int = 0
     request: dict[str, Any] = {}
-    remainder: dict[str, Any] | None = None
+    remainder: dict[str, Any] | None = None  # up to format 8: what a comparison's first page lacked
     version: str = ""
 
 

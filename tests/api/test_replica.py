@@ -19,7 +19,6 @@ import msgspec
 import pytest
 from google.protobuf.wrappers_pb2 import BytesValue
 
-from replication.analysis.analyse import run_checks
 from replication.backends.registry import load_backend
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError, Indefinite, InvalidRequest, WrongHook, WrongState
@@ -40,6 +39,7 @@ from replication.simulation.isolation import (
 from replication.v1 import control_pb2, storage_pb2
 from replication.wording.error_location import format_error_location
 from tests.support.paths import ROOT
+from tests.support.shortcuts import run_checks
 
 CONTRIBUTING = ROOT / "CONTRIBUTING.md"
 

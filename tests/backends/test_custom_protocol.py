@@ -2,12 +2,12 @@
 
 import pytest
 
-from replication.analysis.analyse import run_checks
 from replication.checker.findings import Verdict
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from tests.support.shortcuts import run_checks
 
 
 @pytest.mark.long

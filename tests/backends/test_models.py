@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.analyse import analyse, run_checks
+from replication.analysis.analyse import analyse
 from replication.analysis.metrics.availability.failover import failovers
 from replication.analysis.metrics.lookup import metric_value
 from replication.backends.measured import OUTAGE, find_measurement
@@ -24,6 +24,7 @@ from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.notes import note_texts
+from tests.support.shortcuts import run_checks
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 

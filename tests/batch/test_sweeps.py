@@ -4,13 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from replication import ConfigError, ReplicationError, api, load_scenario, simulate, sweep
+from replication import ConfigError, ReplicationError, load_scenario, simulate, sweep
 from replication.analysis.metrics.lookup import metric_value
 from replication.batch import sweeps
 from replication.batch.runs import PlannedRun
 from replication.plan.metrics import METRICS
 from replication.plan.metrics.columns import CSV_COLUMNS
 from replication.protocol import Family
+from tests.support.shortcuts import simulate_each
 
 SHORT = ("run.duration=1s", "run.warmup=0s", "expect=[]")
 CRASH = (*SHORT, "fault[1].at=300ms", "fault[1].for=300ms")
@@ -79,7 +80,7 @@ def test_a_failed_run_ends_the_sweep_and_shows_how_to_reproduce_it(folder: Path)
 
 def test_sides_can_be_given_as_strings() -> None:
     scenario = load_scenario("steady", SHORT)
-    [found] = api.simulate_each([PlannedRun(scenario, families=("leaderless",))], None, 1)
+    [found] = simulate_each([PlannedRun(scenario, families=("leaderless",))], None, 1)
     assert [*found.sides] == ["leaderless"]
     with pytest.raises(
         ConfigError, match='"follower" is not a side, expected leader or leaderless'

@@ -15,13 +15,10 @@ from tests.support.paths import ROOT
 SUITES = ("quick", "failover", "conflicts")
 # These rows show a verdict instead of a figure. The checkers have their own reference checkers.
 VERDICTS = ("check", "guarantee")
-# The columns of an impact table. With one fault, its median is that during the fault.
+# What the sections say about a fault. With one fault, its median is that during the fault.
 IMPACT = {"lost-writes", "stale-reads"}
 for kind in ("write", "read"):
     IMPACT |= {f"unserved-{kind}s", f"slow-{kind}s", f"fault-{kind}-p50", f"{kind}-outage"}
-# The metrics behind the lines of a grid's cells, which test_quick.py recounts line by line.
-FAULT = {"write-outage", "unserved-writes", "lost-writes", "stale-reads"}
-CELLS = {"fault": FAULT, "isolated-clients": FAULT, "updates": {"lost-elements"}}
 
 
 def shown_metrics(suite):
@@ -32,14 +29,11 @@ def shown_metrics(suite):
         variants = product(("crash", "pause", "slow"), ("leader", "follower", "leaderless"))
         case_ids = [*map(".".join, variants), "partition.leader", "partition.majority"]
         return {f"{suite}:{case}": IMPACT for case in case_ids}
-    figure = tables.get("figure") or tables["section"][0]["chart"][0]
+    figures = [section["chart"][0] for section in tables["section"][: 3 if suite == "quick" else 1]]
     metrics, totals = defaultdict(set), set()
-    for row in figure["row"]:
+    for figure, row in [(each, row) for each in figures for row in each["row"]]:
         if row.get("draw") == "total":
             totals.add(row["metric"])
-        elif "impact" in row:
-            for case in row["of"]:
-                metrics[case] |= CELLS[row["impact"]]
         elif row.get("draw") not in VERDICTS and not row.get("metric", "").endswith("mean_ms"):
             for case, column in zip(row["of"], figure["column"], strict=True):
                 metrics[case].add((figure | column | row)["metric"])

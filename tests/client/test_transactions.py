@@ -13,7 +13,6 @@ from leader.raft.state_machine import Outcome, StateMachine
 from leader.v1 import raft_pb2
 from leaderless.dynamo import backend as dynamo
 from replication import history
-from replication.analysis.analyse import run_checks
 from replication.checker.findings import Finding
 from replication.errors import Conflict
 from replication.history import History
@@ -25,6 +24,7 @@ from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from tests.support.harness.raft_cluster import Cluster, get, put
 from tests.support.paths import TESTS
+from tests.support.shortcuts import run_checks
 
 
 def transact(

@@ -19,7 +19,6 @@ from replication.setup_report import outputs, storage
 from replication.setup_report.phrases import format_duration
 from replication.setup_report.records import Load
 from tests.support.harness.conflict_report import cells, simulate
-from tests.support.harness.report_recount import has_succeeded, is_given_up
 from tests.support.oracle.compare import SOURCES, find_observed
 from tests.support.oracle.run import observing_simulations
 from tests.support.recount import healed_ns, recount_requests
@@ -38,6 +37,14 @@ SETUPS = {
     "given-up": (f'{LEADER}{UPDATES}update = "compare-and-set"', WriteOutcome.GIVEN_UP),
     "rollback": (f"{ASYNC}leader.primary_backup.fencing = false{UPDATES}", WriteOutcome.LOST_WRITE),
 }
+
+
+def has_succeeded(request):
+    return request.operation.outcome is Outcome.OK
+
+
+def is_given_up(request):
+    return request.operation.is_refused_conflict
 
 
 def certain_races(history, writes):
@@ -129,7 +136,7 @@ def check_formats(page, folder):
         html.unescape(re.sub(r"<[^>]*>", "", body)),
     ]
     rows = {f"{r['experiment']}.{r['variant']}": r for r in outputs.metric_rows(folder, page)}
-    ways = [way for column in page.as_json()["columns"] for way in column["ways"]]
+    ways = [way for column in page.as_json(page.verdict, [])["columns"] for way in column["ways"]]
     exported = {cell["case"]: cell for way in ways for cell in way["cells"]}
     for cell in (cell for cell in cells(page) if cell.writes):
         lines = [*map(plain_text, cell.lines)]

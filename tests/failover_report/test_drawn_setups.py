@@ -95,7 +95,7 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
     }
     assert not re.search(r"≤ ?\d|partial|normal", terminal)
     visible = html.unescape(re.sub(r"<[^>]+>", "", as_html))
-    exported, suites = page.as_json(), fromstring(page.as_junit())
+    exported, suites = page.as_json(page.verdict, []), fromstring(page.as_junit())
     for answer, column, suite in zip(page.answers, exported["columns"], suites, strict=True):
         outputs_of_cases = "\n".join(suite.itertext())
         for cell, stored in zip(answer.cells, column["cells"], strict=True):

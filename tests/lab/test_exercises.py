@@ -429,14 +429,20 @@ def test_messages_grow_with_the_cluster_and_only_their_limit_fails(student):
     assert 1.5 < messages[1] / messages[0] < 2.5
 
 
-QUICK = r"replication simulate quick --nodes 5 --seed \S+"
-GUESSED_ROWS = ("From eu-west", "Node crashes", "Node is slow", "  isolated clients", "Overwrite")
+QUICK = r"replication simulate quick --nodes 5 --seed \S+ --fault \S+"
+GUESSED_ROWS = {
+    "  (in a region far|across regions)": r"\d+ ms",
+    "Node crashes": r"\d+ ms|[\d.]+ s|none",
+    "Node's network is slow": r"[\d.]+ ms",
+    "Node is isolated": "yes|no|some keys",
+    "  stale reads": r"none|[\d.]+ %",
+    "Clients update the same keys": r"[\d.]+ %",
+}
 
 
 def assert_table_has_a_row_for_each_guess(output):
-    for row in GUESSED_ROWS:
-        assert re.search(rf"^  {row}.*  \w.*  \w", output, re.MULTILINE), output
-    assert re.search(r"Overwrite +[1-9]\d* of \d+ lost +[1-9]\d* of \d+ lost", output)
+    for row, figure in GUESSED_ROWS.items():
+        assert re.search(rf"^{row}.*?(  +({figure})){{2}}", output, re.MULTILINE), output
 
 
 @pytest.mark.extended
@@ -450,7 +456,7 @@ def test_own_protocols_run_side_by_side_with_the_twists_of_their_labs(student, q
     student.run(student.commands[0])
     assert "Log and Quorum" in student.output
     assert_table_has_a_row_for_each_guess(student.output)
-    assert re.search("Compare-and-set +all updates fail +all updates fail", student.output)
+    assert re.search("compare-and-set +all fail +all fail", student.output)
 
 
 @pytest.mark.extended
@@ -458,7 +464,7 @@ def test_own_protocols_run_side_by_side_with_the_twists_of_their_labs(student, q
     [10],
     rf"{QUICK}(?m:$)",
     rf"{QUICK} (--leader log:backend) (--leaderless quorum:backend)",
-    r"for the built-in Dynamo, take the column (\S+),",
+    r"for the built-in Dynamo, take the column (\S+)\.",
 )
 def test_built_in_systems_take_the_place_of_missing_solutions(student):
     built_in, own = student.commands

@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from replication.failover_report.cells import Row
+from replication.overview.page import QuickPage
 from replication.setup_report.records import Effect, Fault, Load, Method
-from tests.support.harness.suites import shipped_suite
 from tests.support.page_outputs import OUTPUT, with_current_outputs
 from tests.support.pages import DOCS, all_pages, page_id
 from tests.support.published import PUBLISH, read_stored
+from tests.support.published_quick import ANSWER, ROWS
 
 WITH_OUTPUT = [page for page in all_pages() if OUTPUT.search(page.read_text(encoding="utf-8"))]
 
@@ -28,33 +29,13 @@ def test_simulated_outputs_are_current(page: Path) -> None:
     )
 
 
-def pattern(text: str) -> str:
-    """Return a regular expression for a suite's text, with any value for each reference."""
-    return ".+?".join(map(re.escape, re.split(r"\{[^{}]*\}", " ".join(text.split()))))
-
-
-def _wording(label: str) -> str:
-    """Return a label without the references at its start, which would match any text."""
-    return re.sub(r"^\{[^{}]*\}", "", label)
-
-
-def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_suite() -> None:
-    quick, printed = shipped_suite("quick"), " ".join(" ".join(read_stored()["quick"]).split())
-    command = PUBLISH.format("quick")
-    advice = f"publish the table again, on an idle machine: {command}"
-    # One expression for all texts would backtrack for minutes if the last one differs.
-    answer, _, printed = printed.partition("─")
-    rows = [row for row in quick.figure.row if "mean" not in row.metric]
-    for text in (*(_wording(row.label) for row in rows), quick.figure.caption):
-        found = re.search(pattern(text), printed)
-        assert found, advice
-        printed = printed[found.end() :]
-    sentences = f"{quick.title}: Raft and Dynamo, measured"
-    for conclusion in quick.conclusion:
-        sentences += " " + pattern(f"{conclusion.topic} {conclusion.text}")
-        sentences += "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
-    is_current = re.match(f"{sentences} Raft Dynamo W=R=2", answer) is not None
-    assert is_current, advice
+def test_the_published_page_has_the_current_rows_and_sentences_of_quick() -> None:
+    printed = " ".join(" ".join(read_stored()["quick"]).split())
+    advice = f"publish the table again, on an idle machine: {PUBLISH.format('quick')}"
+    texts = [QuickPage.TITLE, "measured", *(row.label for row in ROWS), *ANSWER]
+    positions = [printed.find(text) for text in texts]
+    assert -1 not in positions, advice
+    assert positions == sorted(positions), advice
 
 
 @pytest.mark.long
@@ -63,7 +44,7 @@ def test_a_published_report_has_the_current_rows_of_its_suite(name: str) -> None
     printed = " ".join(" ".join(read_stored()["reports"][name]).split())
     advice = f"publish the report again, on an idle machine: {PUBLISH.format(name)}"
     if name == "failover":
-        faults = (Fault(effect) for effect in Effect if effect is not Effect.OWN)
+        faults = (Fault(effect) for effect in Effect if effect not in (Effect.OWN, Effect.CLOCK))
         rows = [*(Row(fault).label.partition(" by ")[0] for fault in faults), "3 nodes, measured"]
     else:
         rows = [Method.OVERWRITE.label, Method.SIBLINGS.label, Load.HOT_KEYS, "3 nodes, measured"]

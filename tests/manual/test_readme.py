@@ -21,7 +21,7 @@ from tests.support.published_failover import (
     failover_svg,
     simulate_failover,
 )
-from tests.support.published_pooled import HEADLINE_ROWS
+from tests.support.published_quick import ROWS
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 FENCED = re.findall(r"^```(\w*)\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
@@ -60,10 +60,11 @@ def test_the_limits_are_checked_on_real_processes() -> None:
 
 
 def test_the_first_screen_has_the_commands_and_a_result_without_ranges() -> None:
-    first_screen = README.splitlines()[:24]
+    first_screen = README.splitlines()[:28]
     rows = [line for line in first_screen if line.startswith("|")][2:]
     assert sum("uv run" in line for line in first_screen) == 2
-    assert len(rows) == len(HEADLINE_ROWS)
+    labels = [row.split("|")[1].strip().removeprefix("&emsp;") for row in rows]
+    assert labels == [row.label for row in ROWS]
     assert [row for row in rows if " to " in row] == []
 
 

@@ -7,21 +7,20 @@ from types import SimpleNamespace
 
 import pytest
 
+from replication.overview import rows
 from replication.suite.definition.references import parse_condition
 from tests.benchmarks.rounds import describe_rounds, format_rounds
 from tests.support import published, release_figures
 from tests.support.harness.sentences import chosen_results
 from tests.support.harness.suites import shipped_suite
-from tests.support.pages import DOCS
 from tests.support.published import BENCHMARKS, GUIDE, README, Execution, read_stored, render_pages
 from tests.support.published_pooled import (
-    SAMPLE_FIGURE,
     STATEMENTS,
     check_statements,
     format_cell,
-    median_position,
     needed_references,
 )
+from tests.support.published_quick import ANSWER, check_quick, median_position, name_of
 from tests.support.release_figures import SEEDS
 
 STORED = read_stored()
@@ -57,7 +56,7 @@ def test_a_benchmarks_figure_has_the_median_and_the_range_of_its_rounds():
 
 
 def test_the_sample_is_the_execution_with_the_median_latency():
-    assert median_position(summaries_with(*rates(3, 9, 1, 4, 5), name=SAMPLE_FIGURE)) == 3
+    assert median_position(summaries_with(*rates(3, 9, 1, 4, 5), name=name_of(rows.WRITE, 0))) == 3
 
 
 @pytest.mark.parametrize(
@@ -70,6 +69,14 @@ def test_one_contrary_execution_stops_the_publication(suite, text):
     figure[0] = 0 if condition.comparison == ">" else 1
     with pytest.raises(SystemExit, match="does not support"):
         check_statements(suite, [*STORED["executions"][suite], contrary])
+
+
+@pytest.mark.parametrize("sentence", ANSWER)
+def test_an_execution_of_quick_that_lacks_a_sentence_stops_the_publication(sentence):
+    contrary = deepcopy(STORED["executions"]["quick"][0])
+    contrary["answer"].remove(sentence)
+    with pytest.raises(SystemExit, match="does not support"):
+        check_quick([*STORED["executions"]["quick"], contrary])
 
 
 @pytest.mark.parametrize("part", ["quick", "capacity", "comparison"])
@@ -106,21 +113,6 @@ def test_the_pages_take_their_rates_and_durations_from_the_stored_executions():
 @pytest.mark.parametrize(
     ("suite", "page", "phrases"),
     [
-        (
-            "quick",
-            README,
-            [
-                ("slow.leader", "fault-size", "slow by {}"),
-                ("partition.leader", "fault-duration", "isolated for {}"),
-                ("crash.leader", "fault-duration", "fault lasts {}"),
-                ("crash.leaderless", "quorums", "Dynamo {}"),
-            ],
-        ),
-        (
-            "quick",
-            DOCS / "reference/method.md",
-            [("pause.leader", "fault-duration", "hangs for {}")],
-        ),
         ("capacity", README, [("paired-writes.leader", "cpu-share", "{} of a core")]),
         (
             "capacity",
@@ -132,7 +124,7 @@ def test_the_pages_take_their_rates_and_durations_from_the_stored_executions():
             ],
         ),
     ],
-    ids=["quick", "method", "headline", "capacity"],
+    ids=["headline", "capacity"],
 )
 def test_a_page_names_the_settings_of_its_experiments(suite, page, phrases):
     results, text = chosen_results(suite), page.read_text(encoding="utf-8")
@@ -162,8 +154,9 @@ class Machine:
         if command.startswith("replication"):
             (folder := cwd / "runs/latest").mkdir(parents=True, exist_ok=True)
             (folder / "suite.json").write_text("")
-            remainder = "--full" not in command
-            self.suites[folder] = SimpleNamespace(missing=int(self.is_busy), remainder=remainder)
+            (folder / "page.json").write_text("")
+            state = {"missing": int(self.is_busy), "has_sections": "--full" in command}
+            self.suites[folder] = SimpleNamespace(**state)
         return self.exit_code, 600.0 if "--resume" in command else 60.0
 
 
@@ -172,6 +165,7 @@ def machine(monkeypatch):
     machine = Machine()
     monkeypatch.setattr(release_figures, "run_command", machine.run)
     monkeypatch.setattr(release_figures, "read_results", machine.suites.__getitem__)
+    monkeypatch.setattr(release_figures, "read_report", machine.suites.__getitem__)
     monkeypatch.setattr(release_figures, "publish_measurements", machine.publications.append)
     return machine
 

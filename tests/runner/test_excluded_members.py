@@ -14,6 +14,7 @@ from replication.report.notes.recovery import exclusion_notes
 from replication.simulation.execute import simulate
 from replication.system import NO_MAJORITY_LEFT, not_serving_reason
 from replication.v1 import control_pb2, event_pb2
+from tests.support.shortcuts import simulate_each
 
 QUICK_RESTART = [
     *("cluster.leaderless=epaxos", "run.side=leaderless", "run.duration=1500ms", "run.warmup=0s"),
@@ -33,7 +34,7 @@ def scenario_with_wipe(nodes, targets):
 def test_the_other_nodes_keep_every_guarantee(nodes, wiped):
     # A verdict needs an acknowledgement during the very short fault, as with this seed.
     request = PlannedRun(scenario_with_wipe(nodes, wiped), 11)
-    [run] = api.simulate_each([request], runs=None)
+    [run] = simulate_each([request], runs=None)
     side = run.sides["leaderless"]
     assert side.problems == []
     assert [period.node for period in side.roles if period.role == "excluded"] == wiped

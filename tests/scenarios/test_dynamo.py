@@ -6,7 +6,6 @@ variants with more seeds, use ``tests/support/harness/scenario_seeds.py``.
 
 import pytest
 
-from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.batch.runs import PlannedRun
 from replication.plan.scenario import make_plan
@@ -15,6 +14,7 @@ from tests.support.harness.scenario_seeds import (
     leaderless_expectation_results,
     load_checked_scenario,
 )
+from tests.support.shortcuts import simulate_each
 
 ANOMALIES = (
     "clock-skew-lww:lww",
@@ -79,7 +79,7 @@ def test_the_quorum_table_shows_what_w_and_r_cost() -> None:
         wanted = PlannedRun(
             load_checked_scenario(f"quorum-table:{variant}"), 5, ["leaderless"], load_only=True
         )
-        [run] = api.simulate_each([wanted], runs=None, workers=1)
+        [run] = simulate_each([wanted], runs=None, workers=1)
         side = run.sides["leaderless"]
         return metric_value(side, "fault1-write-p50"), metric_value(side, "fault1-read-p50")
 

@@ -10,6 +10,7 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.batch.runs import PlannedRun
 from replication.history.files import read_history
 from tests.support.own_scenarios import summary_text
+from tests.support.shortcuts import simulate_each
 
 pytestmark = pytest.mark.long
 
@@ -18,7 +19,7 @@ SHORT = ["run.duration=3s", "fault[1].at=700ms", "fault[1].for=2s", "expect=[]"]
 
 def simulate(source, side, *overrides):
     request = PlannedRun(api.load_scenario(source, overrides), 1, [side])
-    [findings] = api.simulate_each([request], runs=None)
+    [findings] = simulate_each([request], runs=None)
     return findings, findings.sides[side]
 
 

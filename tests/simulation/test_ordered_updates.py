@@ -4,13 +4,14 @@ import pytest
 
 from leader.raft import state_machine as raft_machine
 from leaderless.epaxos import state_machine as epaxos_machine
-from replication.analysis.analyse import analyse, run_checks
+from replication.analysis.analyse import analyse
 from replication.backends.registry import load_backend
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.plan.scenario import read_scenario
 from replication.simulation.execute import simulate
 from replication.values.ordered_updates import apply_update
+from tests.support.shortcuts import run_checks
 
 PROTOCOLS = ["raft", "sharded", "epaxos"]
 CHECK_OF = {"counter": "counter", "set": "elements"}

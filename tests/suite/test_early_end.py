@@ -109,7 +109,7 @@ def test_ctrl_c_in_a_finalizer_ends_the_suite(suite_file, monkeypatch):
     def compress_run(folder):
         InterruptedFile()
 
-    monkeypatch.setattr("replication.suite.execute.compress_run", compress_run)
+    monkeypatch.setattr("replication.batch.report_execution.compress_run", compress_run)
     runs = suite_file.parent / "runs"
     assert invoke("simulate", suite_file, "--out", runs, "--workers", 1).exit_code == 130
     assert len(read_results(runs / "latest").runs()) == 1

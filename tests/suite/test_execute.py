@@ -90,10 +90,10 @@ def test_a_busy_machine_gives_simulated_counts_until_the_suite_is_resumed(suite_
 
 
 @pytest.mark.long
-def test_a_first_page_keeps_its_table_on_a_busy_machine(suite_file, monkeypatch):
+def test_a_suite_keeps_its_table_on_a_busy_machine(suite_file, monkeypatch):
     row = '{ label = "Failed", metric = "unserved-writes", of = ["crash.leader"] }'
     figure = f'figure = {{ kind = "grid", column = [{{ title = "Raft" }}], row = [{row}] }}'
-    suite_file.write_text(f"first_page = true\n{figure}\n{suite_file.read_text()}")
+    suite_file.write_text(f"{figure}\n{suite_file.read_text()}")
     compare(suite_file, monkeypatch, overload)
     report = (suite_file.parent / "runs/latest/report.md").read_text(encoding="utf-8")
     assert re.search(r"\| Failed \|.*\d+ of \d+", report.partition("\n## ")[0])
@@ -101,15 +101,15 @@ def test_a_first_page_keeps_its_table_on_a_busy_machine(suite_file, monkeypatch)
 
 @pytest.mark.long
 @pytest.mark.parametrize("is_disturbed", [False, True])
-def test_an_impact_table_has_only_runs_that_had_the_machine_to_themselves(
+def test_a_failover_section_has_only_runs_that_had_the_machine_to_themselves(
     suite_file, monkeypatch, is_disturbed
 ):
     def compete(history):
         history.machine.nodes_waited_share = 0.2 if is_disturbed else 0.04
         history.machine.others_share = 0.5
 
-    figure = 'figure = { kind = "impact", of = ["crash"] }'
-    suite_file.write_text(f"{figure}\n{suite_file.read_text()}")
+    section = '[[section]]\ntitle = "Steps"\nreport = "failover"\nof = ["crash"]'
+    suite_file.write_text(f"{suite_file.read_text()}\n{section}")
     result, started = compare(suite_file, monkeypatch, compete)
     assert started == ([["Raft"]] * 3 if is_disturbed else [["Raft"], ["Dynamo"]] * 2)
     assert result.exit_code == (3 if is_disturbed else 0)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from replication.batch import report_execution
 from replication.batch.drivers import Drivers
 from replication.runner.execute import Progress, Stage
 from replication.suite import execute
@@ -57,7 +58,7 @@ def measured(suite_file, monkeypatch):
         lambda _, rounds: rounds if during_rounds else rounds[::-1],
     )
     clock = SimpleNamespace(monotonic=lambda: ROUND_S * len(during_rounds))
-    monkeypatch.setattr(execute, "time", clock)
+    monkeypatch.setattr(report_execution, "time", clock)
     run_suite(suite_file, real=True, on_progress=reports.append)
     return during_rounds
 

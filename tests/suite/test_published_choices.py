@@ -76,9 +76,10 @@ def test_each_command_shows_its_figures_from_the_stored_experiments():
             case ["--section", title]:
                 suite, cases = select_sections(comparison, stored_cases, [title])
                 charts = suite.section[0].chart
-            case [name]:
+            case [name, "--section", title]:
                 suite = shipped_suite(name)
-                cases, charts = plan_suite(suite), suite.main_charts
+                suite, cases = select_sections(suite, plan_suite(suite), [title])
+                charts = suite.section[0].chart
             case other:
                 raise AssertionError(other)
         results = start_results(suite, Request(command, False, {}), cases)

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from replication import api
 from replication.batch import sweeps
 from replication.protocol import Family
 from tests.support import reports
+from tests.support.shortcuts import simulate_each
 
 HEAD = 'title = "Mine"\nquestion = "What do clients see?"\n'
 BOTH = tuple(Family)
@@ -18,7 +18,7 @@ def simulate_text(folder: Path, text: str, seeds=None, *, keep=False):
     planned = sweeps.plan_runs(
         "simulate", BOTH, sweeps.expand_variants(str(path), (), {}, BOTH), seeds
     )
-    return api.simulate_each(planned, runs=folder / "runs" if keep else None, workers=1)
+    return simulate_each(planned, runs=folder / "runs" if keep else None, workers=1)
 
 
 def summary_text(*runs) -> str:

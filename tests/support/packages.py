@@ -19,6 +19,7 @@ PACKAGES = {
     "replication/cli": "core",
     "replication/lab": "core",
     "replication/suite": "core",
+    "replication/overview": "core",
     "replication/conflict_report": "core",
     "replication/failover_report": "core",
     "replication/setup_report": "core",

@@ -27,15 +27,17 @@ from pathlib import Path
 from statistics import median
 
 from replication.analysis.metrics.lookup import find_worst_run
+from replication.overview.page import QuickPage
+from replication.plan.load import find_suite
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.sections.catch_up import catch_up_table
 from replication.setup_report.storage import read_report
 from replication.suite.claims import Outcome, judge_claim
+from replication.suite.definition.load import load_suite
 from replication.suite.definition.references import Reference, parse_reference
 from replication.suite.planner.section_filter import find_sections
 from replication.suite.report.charts import metrics_shown, plan_grid
-from replication.suite.report.first_page.blocks import first_page_blocks
 from replication.suite.results import read_results
 from tests.benchmarks.rounds import describe_rounds
 from tests.support.page_outputs import execute
@@ -55,11 +57,9 @@ from tests.support.published_pooled import (
     capacity_table,
     check_statements,
     format_cell,
-    headline_table,
-    median_position,
-    quick_table,
     summarize_execution,
 )
+from tests.support.published_quick import check_quick, median_position, quick_table, summarize_quick
 
 README, GUIDE = ROOT / "README.md", ROOT / "docs/guide"
 STORED = ROOT / "docs/comparison.json"
@@ -133,8 +133,8 @@ def pictured_chart(suite):
 
 def published_references(results):
     ids = {id(series): case_id for case_id, series in results.series.items()}
-    for chart in (results.suite.figure, pictured_chart(results.suite)):
-        yield from (Reference(ids[id(s)], metric) for s, metric in metrics_shown(chart, results))
+    shown = metrics_shown(pictured_chart(results.suite), results)
+    yield from (Reference(ids[id(series)], metric) for series, metric in shown)
     yield from (parse_reference(case + end) for _, case in SCALING for end in SCALING_COLUMNS)
     yield from choice_references()
 
@@ -155,11 +155,6 @@ def measurements(results):
                 by_seed[run.side.seed] = value
             values[f"{reference.case_id}.{reference.metric}"] = [*executions.values()]
     return {"verdicts": verdicts(results), "values": values}
-
-
-def quick_lines(results):
-    """Return the page that an execution of the quick suite printed."""
-    return blocks_to_text(first_page_blocks(results, brief=True), WIDTH).strip().splitlines()
 
 
 def report_lines(name, folder):
@@ -242,19 +237,19 @@ def throughput_results(stored):
 def render_pages(stored):
     """Return the text of each page that shows the stored results."""
     executions = stored["executions"]
-    for name, summaries in executions.items():
-        check_statements(name, summaries)
+    check_quick(executions["quick"])
+    check_statements("capacity", executions["capacity"])
     which_design = {
         "choices": choices_table(stored["values"]),
         "ranges": ranges_table(stored["values"]),
     }
     claims = claims_table(stored["simulated_verdicts"], stored["verdicts"])
     readme = {
-        "quick": headline_table(executions["quick"]),
+        "quick": quick_table(executions["quick"], with_range=False),
         "throughput": throughput_results(stored),
     }
     method = {
-        "quick": quick_table(executions["quick"]),
+        "quick": quick_table(executions["quick"], with_range=True),
         "commands": ["```", *stored["commands"], "```"],
     }
     scaling = []
@@ -334,19 +329,22 @@ def store_part(stored, part, executions):
         (read_measured if part == "recovery" else require_measured_page)(execution)
         stored["reports"][part] = report_lines(part, execution.path)
         return
-    measured = [*map(read_measured, executions)]
-    if part in STATEMENTS:
-        summaries = [summarize_execution(part, results) for results in measured]
+    if part == "quick":
+        for execution in executions:
+            require_measured_page(execution)
+        summaries = [summarize_quick(QuickPage(read_report(each.path))) for each in executions]
         stored["executions"][part] = summaries
-        if part == "quick":
-            stored["quick"] = quick_lines(measured[median_position(summaries)])
+        stored["quick"] = report_lines(part, executions[median_position(summaries)].path)
+    elif part in STATEMENTS:
+        measured = map(read_measured, executions)
+        stored["executions"][part] = [summarize_execution(part, results) for results in measured]
     else:
-        if any(results.remainder for results in measured):
+        if not all(read_report(execution.path).has_sections for execution in executions):
             raise SystemExit(
                 "a comparison has only its first page; complete it with --resume --full"
             )
         stored["commands"] = [f"{execution.command} --full" for execution in executions]
-        stored |= measurements(pool(measured))
+        stored |= measurements(pool([*map(read_measured, executions)]))
     durations_s = [execution.seconds for execution in executions if execution.seconds]
     if durations_s and part in stored["minutes"]:
         stored["minutes"][part] = max(1, round(median(durations_s) / 60))
@@ -384,8 +382,8 @@ def main():
     options = parser.parse_args()
     results, stored = read_results(options.folder), read_stored()
     simulated = verdicts(results)
-    is_whole = results.suite.figure is not None and bool(simulated)
-    if results.request.real or results.remainder or results.missing or not is_whole:
+    is_whole = results.suite.section == load_suite(find_suite("comparison")).section
+    if results.request.real or results.missing or not is_whole:
         problem = f"{options.folder} is not a finished `replication simulate --full`"
         raise SystemExit(f"{problem}; to publish measurements, run {PUBLISH.format('[PART...]')}")
     if not options.check:

@@ -31,7 +31,7 @@ EXECUTIONS_MIN = min(T_99)
 # Consecutive executions miss the machine's slower drift, which moved a time of 78 ms by 8 %.
 TIME_MARGIN_MIN = 0.1
 
-COMPARISON, QUICK = "replication compare", "replication compare quick"
+COMPARISON, REGIONS = "replication compare", "replication compare quick --section Latency"
 BOTTLENECK = "replication compare --section 'Write bottleneck'"
 CLIENTS = "replication compare --section 'Two clients'"
 LASTING_COST = "fault-lasting-failed-or-slow"
@@ -148,7 +148,7 @@ CHOICES = (
         label="median write from eu-west, with 3 regions and the leader in us-east",
         metric="regions.2.writes.p50_ms",
         cases=("wan.leader", "wan.leaderless"),
-        command=QUICK,
+        command=REGIONS,
         when=("{dynamo} < 0.9 * {raft}",),
     ),
     Choice(

@@ -1,4 +1,4 @@
-"""The README's results and the guide's table of throughput, from several executions of a suite.
+"""The guide's table of throughput, from several executions of a suite.
 
 A cell is the median of the executions, followed by their range. The prose next to a table has
 conditions in the syntax of a suite, and nothing is published unless every execution meets them.
@@ -15,45 +15,11 @@ from replication.report.sections.capacity import capacity_notes
 from replication.suite.definition.references import parse_condition, parse_reference
 from replication.suite.results import Results
 from tests.support.pages import table
-from tests.support.published_choices import LASTING_COST, MINORITY, as_quantity
+from tests.support.published_choices import as_quantity
 
 # The stored figures of one execution; see ``summarize_execution``.
 Summary = Mapping[str, Any]
 
-QUORUMS = "leader", "leaderless", "one"
-ISOLATED = "partition.leader", "partition.majority", "partition.one"
-HANGING = "pause.leader", "pause.leaderless", "pause.one"
-SECOND_HALF = "windows.during.second_half"
-# A label, a metric, and the variants of the three columns.
-QUICK_ROWS = (
-    ("Median write, one region", "write-p50", [f"steady.{each}" for each in QUORUMS]),
-    ("Median write, three regions, far from the leader", "regions.2.writes.p50_ms",
-     [f"wan.{each}" for each in QUORUMS]),
-    ("Node crashes: write outage", "write-outage", [f"crash.{each}" for each in QUORUMS]),
-    ("Node hangs: write outage", "write-outage", HANGING),
-    ("Node hangs for 2 s: failed writes", "unserved-writes", HANGING),
-    ("The same, without health checks", "unserved-writes", [f"{each}-plain" for each in HANGING]),
-    ("Node is slow by 120 ms: lasting p90", f"{SECOND_HALF}.successes.p90_ms",
-     [f"slow.{each}" for each in QUORUMS]),
-    ("Node is isolated for 2 s: failed writes", "unserved-writes", ISOLATED),
-    ("The same, without health checks", "unserved-writes", [f"{each}-plain" for each in ISOLATED]),
-    ("Node is isolated: stale reads", "stale-reads", ISOLATED),
-    ("Overwrite: concurrent updates lost", "lost-elements-share",
-     ["writers.put", "writers.lww", "writers.one"]),
-    ("Compare-and-set: concurrent updates lost", "lost-elements-share",
-     ["writers.cas", "writers.paxos", "writers.paxos-one"]),
-)  # fmt: skip
-# The rows of the README, by their metric and their first variant.
-HEADLINE_ROWS = {
-    ("write-p50", "steady.leader"),
-    ("regions.2.writes.p50_ms", "wan.leader"),
-    ("write-outage", "crash.leader"),
-    (f"{SECOND_HALF}.successes.p90_ms", "slow.leader"),
-    ("unserved-writes", "partition.leader"),
-    ("unserved-writes", "partition.leader-plain"),
-    ("stale-reads", "partition.leader"),
-}
-QUICK_HEADINGS = "", "Raft", "Dynamo W=R=2", "Dynamo W=R=1"
 CAPACITY_ROWS = (
     ("Writes", "paired-writes"),
     ("50 % reads", "paired-mixed"),
@@ -70,56 +36,19 @@ SEARCHES = "writes.leader", "writes.leaderless"
 
 # For each suite, the statements of the README and the guide, and the conditions that they need.
 STATEMENTS = {
-    "quick": {
-        "If the leader crashes, writes wait for an election": (
-            "crash.leader.write-outage > 0",
-            "crash.leader.write-outage > crash.leaderless.write-outage",
-            "crash.leader.write-outage > crash.one.write-outage",
-        ),
-        "If the leader is slow, it stays leader, and every write is slow": (
-            "slow.leader.leader-changes = 0",
-            f"slow.leader.{LASTING_COST} > 90%",
-        ),
-        "Isolated clients can write only to Dynamo with W=R=1, whose reads can then be stale": (
-            f"partition.leader.{MINORITY} = 0",
-            f"partition.majority.{MINORITY} = 0",
-            f"partition.one.{MINORITY} > 50%",
-            "partition.one.stale-reads > 0",
-        ),
-        "Without health checks, writes keep failing in both designs, even with W=R=1": (
-            f"pause.leader-plain.{SECOND_HALF}.failed.writes > 0",
-            f"pause.leaderless-plain.{SECOND_HALF}.failed.writes > 0",
-            "partition.one-plain.unserved-writes > 0",
-        ),
-        "Both designs lose concurrent updates if clients overwrite values": (
-            "writers.put.lost-elements-share > 0",
-            "writers.lww.lost-elements-share > 0",
-        ),
-        "Compare-and-set and siblings prevent lost updates": (
-            "writers.cas.lost-elements-share = 0",
-            "writers.paxos.lost-elements-share = 0",
-            "writers.paxos-one.lost-elements-share = 0",
-            "writers.siblings.lost-elements-share = 0",
-        ),
-    },
     "capacity": {
         "On three nodes, our Raft serves more writes than our Dynamo": (
             "paired-writes.leader.ratio.throughput > 1",
         ),
     },
 }
-# The execution with the median of this figure is the one whose output the manual shows.
-SAMPLE_FIGURE = "steady.leader.write-p50"
 NUMBER_AND_UNIT = re.compile(r"([\d,.]+)(\D*)")
 
 
 def needed_references(suite_name: str) -> Iterator[str]:
     """Yield each result of a suite that a page shows or rests on."""
-    if suite_name == "quick":
-        yield from (f"{case}.{metric}" for _, metric, cases in QUICK_ROWS for case in cases)
-    else:
-        yield from (f"{row}.{column}" for _, row in CAPACITY_ROWS for _, column in CAPACITY_COLUMNS)
-        yield from (f"{case}.capacity" for case in SEARCHES)
+    yield from (f"{row}.{column}" for _, row in CAPACITY_ROWS for _, column in CAPACITY_COLUMNS)
+    yield from (f"{case}.capacity" for case in SEARCHES)
     for conditions in STATEMENTS[suite_name].values():
         for text in conditions:
             yield from (f"{ref.case_id}.{ref.metric}" for ref in parse_condition(text).references)
@@ -142,12 +71,6 @@ def summarize_execution(suite_name: str, results: Results) -> Summary:
     sides = [run.side for series in results.series.values() for run in series.runs]
     limits = [note.text for note in capacity_notes({"": sides})]
     return {"command": results.command, "figures": figures, "limits": limits}
-
-
-def median_position(summaries: Sequence[Summary]) -> int:
-    """Return the position of the execution of `quick` whose output the manual shows."""
-    values = [summary["figures"][SAMPLE_FIGURE][0] for summary in summaries]
-    return median_of_runs(range(len(values)), key=values.__getitem__)
 
 
 def check_statements(suite_name: str, summaries: Sequence[Summary]) -> None:
@@ -201,23 +124,6 @@ def describe_pooling(summaries: Sequence[Summary]) -> str:
     return (
         f"Each figure is the median of {len(summaries)} repetitions, with their range in brackets."
     )
-
-
-def quick_table(summaries: Sequence[Summary]) -> list[str]:
-    rows = []
-    for label, metric, cases in QUICK_ROWS:
-        rows.append([label, *(format_cell(summaries, f"{case}.{metric}") for case in cases)])
-    return [*table(QUICK_HEADINGS, rows), "", describe_pooling(summaries)]
-
-
-def headline_table(summaries: Sequence[Summary]) -> list[str]:
-    """Return the main rows of ``quick_table``, without their ranges."""
-    rows = []
-    for label, metric, cases in QUICK_ROWS:
-        if (metric, cases[0]) in HEADLINE_ROWS:
-            names = [f"{case}.{metric}" for case in cases]
-            rows.append([label, *(format_cell(summaries, n, with_range=False) for n in names)])
-    return table(QUICK_HEADINGS, rows)
 
 
 def capacity_table(summaries: Sequence[Summary]) -> list[str]:

@@ -4,7 +4,7 @@
     uv run python -m tests.support.release_figures FOLDER quick capacity
 
 part        executions                                    minutes  shown in
-quick       5 of `compare quick`                                4  README, Getting started, Method
+quick       5 of `compare quick`                                5  README, Getting started, Method
 capacity    5 of `compare capacity`                             8  README, Throughput
 comparison  5 of `compare`, each completed with `--full`       22  the guide, README
 failover    1 of `compare failover`                             1  Failover, README
@@ -70,12 +70,18 @@ class Step:
         return self.part == "comparison"
 
     def lacks_runs(self) -> bool:
-        if (self.suite_folder / PAGE_FILE).exists():
-            return bool(read_report(self.suite_folder).missing)
-        return bool(read_results(self.suite_folder).missing)
+        has_page = (self.suite_folder / PAGE_FILE).exists()
+        if has_page and read_report(self.suite_folder).missing:
+            return True
+        return (not has_page or self.has_sections()) and bool(
+            read_results(self.suite_folder).missing
+        )
+
+    def has_sections(self) -> bool:
+        return read_report(self.suite_folder).has_sections
 
     def is_complete(self) -> bool:
-        if self.needs_sections and read_results(self.suite_folder).remainder:
+        if self.needs_sections and not self.has_sections():
             return False
         return not self.lacks_runs()
 

@@ -1,7 +1,7 @@
 """A table as a chart: each cell has one number, with a bar or with the requests of its run."""
 
 import re
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby, zip_longest
 from typing import Literal
@@ -20,7 +20,6 @@ from replication.report.charts.requests import load_axis, request_legend, reques
 from replication.report.charts.svg import LinearScale
 from replication.report.documents.denominators import denominator_value
 from replication.report.documents.figure_cells import (
-    MEDIAN,
     RUNS_AFFECTED,
     TOTAL,
     FigureCell,
@@ -92,7 +91,6 @@ class Row:
     other_setup: bool = False  # its runs differ from their columns, so no row covers them
     # It makes the cells from ``series``, if they are not the values of the metric.
     make_cells: Callable[[Sequence[Series | None]], Sequence[FigureCell]] | None = None
-    is_part: bool = False  # it continues the row above it, for some of the clients
 
     @property
     def covers_column(self) -> bool:
@@ -118,7 +116,6 @@ class Grid:
     rows: Sequence[tuple[Row, Sequence[FigureCell]]]
     caption: str
     is_simulated: bool = False  # whether its title has to say so
-    is_first_page: bool = False  # the page has its title, and the table looks like a report's
 
     @property
     def column_groups(self) -> list[tuple[str, int]]:
@@ -132,8 +129,6 @@ def build_grid(
     rows: Sequence[Row],
     caption: str,
     pending: Sequence[Sequence[bool]] = (),
-    *,
-    is_first_page: bool = False,
 ) -> Grid:
     """Return the cells of a grid. Its caption also gives the source, unless a title does.
 
@@ -148,8 +143,6 @@ def build_grid(
     source = source_note(series for row in rows for series in row.series if series)
     # A picture of requests looks like a measurement, so its title names the source.
     is_simulated = source == "Simulated." and _draws_requests(columns, rows)
-    if is_first_page:
-        source = source.removeprefix("Simulated.").removeprefix("Measured.").strip()
     notes = [
         caption,
         "" if is_simulated else source,
@@ -163,7 +156,7 @@ def build_grid(
         for cell in own
     ):
         notes.append(UNKNOWN_OUTAGES)
-    return Grid(title, columns, cells, " ".join(filter(None, notes)), is_simulated, is_first_page)
+    return Grid(title, columns, cells, " ".join(filter(None, notes)), is_simulated)
 
 
 def comparable_rows(rows: Sequence[Row]) -> list[Row]:
@@ -312,47 +305,20 @@ def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> flo
     return 1 if _is_share(metric) else largest or 1
 
 
-def without_columns(grid: Grid, positions: Container[int]) -> Grid:
-    """Return a grid without some columns, and without the rows that are then empty."""
-    kept = [position for position in range(len(grid.columns)) if position not in positions]
-    rows = []
-    for row, cells in grid.rows:
-        own = [cells[position] for position in kept]
-        if any(cell.value.text for cell in own):
-            rows.append((replace(row, series=[row.series[position] for position in kept]), own))
-    return replace(grid, columns=[grid.columns[position] for position in kept], rows=rows)
-
-
 def label_grid(grid: Grid) -> Grid:
     """Return a grid whose title and labels say how its cells sum up several runs."""
     rows = [(row.label, cells) for row, cells in grid.rows]
     heads, labels = statistic_labels([column.title for column in grid.columns], rows)
     all_series = (series for row, _ in grid.rows for series in row.series if series)
     runs = describe_runs(all_series, (cell for _, cells in rows for cell in cells))
-    title, caption = grid.title, grid.caption
-    if grid.is_first_page:
-        has_lines = any(cell.lines or cell.strip for _, cells in rows for cell in cells)
-        caption = f"{caption} {_describe_pooling(runs, has_lines=has_lines)}".strip()
-    else:
-        runs = ("simulated, " if grid.is_simulated else "") + (runs or "one run each")
-        title = f"{title} ({runs})" if title else upper_first(runs)
+    runs = ("simulated, " if grid.is_simulated else "") + (runs or "one run each")
+    title = f"{grid.title} ({runs})" if grid.title else upper_first(runs)
     return Grid(
         title if rows else grid.title,
         [replace(column, title=head) for column, head in zip(grid.columns, heads, strict=True)],
         [(replace(r, label=label), own) for (r, own), label in zip(grid.rows, labels, strict=True)],
-        caption,
-        is_first_page=grid.is_first_page,
+        grid.caption,
     )
-
-
-def _describe_pooling(runs: str, *, has_lines: bool) -> str:
-    """Return a sentence on how the cells sum up ``runs``, which is from ``describe_runs``."""
-    if not runs:
-        return "Each experiment ran once."
-    text = f"The table shows {'the ' * runs.startswith(MEDIAN)}{runs}"
-    if has_lines:
-        text += "; for faults and conflicts, it shows the range of the outages and the worst run"
-    return f"{text}."
 
 
 def grid_chart(grid: Grid, *, brief: bool = False) -> Chart:
@@ -376,12 +342,9 @@ def grid_chart(grid: Grid, *, brief: bool = False) -> Chart:
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []
         for row, cells in members:
-            indent = bool(group) + row.is_part
-            label = Span(", ".join(filter(None, [row.label, row.note])), indent=indent)
+            label = Span(", ".join(filter(None, [row.label, row.note])), indent=bool(group))
             rows += table_lines(
                 label, [cell.without_interval() if brief else cell for cell in cells]
             )
-    data = Table(
-        ["", *heads], rows, content="numbers", groups=groups, is_left_aligned=grid.is_first_page
-    )
+    data = Table(["", *heads], rows, content="numbers", groups=groups)
     return Chart(grid.title, html, data, grid.caption)

@@ -16,7 +16,6 @@ from dataclasses import dataclass, field, replace
 from markupsafe import Markup
 
 from replication.analysis.metrics.lookup import REFUSED_SHARE_MAX, longest_possible_outage
-from replication.analysis.records.phases import OutcomeInterval
 from replication.plan.metrics import PreferredDirection, find_metric, metric_path
 from replication.plan.quantity import BelowRange, LowerBound, refused_share, with_refused_share
 from replication.report.documents.figures import Absence, Amount, Fraction
@@ -40,8 +39,6 @@ class FigureCell:
     is_zero: bool = False
     drawing: Markup | None = None  # only the HTML page shows it
     fraction: float | None = None  # if the value is a count with its total: their quotient
-    lines: Sequence[Span] = ()  # further facts below the value
-    strip: Sequence[OutcomeInterval] = ()  # the writes over time, which only the HTML page shows
 
     def without_interval(self) -> "FigureCell":
         details = {label: value for label, value in self.details.items() if label != INTERVAL}
@@ -166,7 +163,7 @@ def detail_rows(cells: Sequence[FigureCell]) -> dict[str, list[Span]]:
 
 def table_lines(label: Span, cells: Sequence[FigureCell]) -> Iterator[list[Cell]]:
     """Yield a row of a table, and below it the rows that qualify it."""
-    yield [label, *([c.value, *c.lines] if c.lines else c.value for c in cells)]
+    yield [label, *(cell.value for cell in cells)]
     for name, values in detail_rows(cells).items():
         yield [Span(name, "note", indent=label.indent + 1), *values]
 

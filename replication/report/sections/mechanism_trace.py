@@ -23,7 +23,7 @@ from replication.report.labels.trace_outcomes import (
     explain_mechanism,
 )
 from replication.report.labels.variants import columns_of
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, upper_first
 
 _DIFFERENCES_MAX = 6
 _SENTENCE_CHARACTERS_MAX = 1_200
@@ -130,8 +130,8 @@ def _describe_others(others: Sequence[_Variant]) -> str:
         labels.setdefault(describe_difference(other.side, other.trace), []).append(other.label)
     if others and all(other.trace.outcome is TraceOutcome.SPREAD for other in others):
         return f"On average, {join_names([*labels], _DIFFERENCES_MAX)}."
-    clauses = [f"ith {join_names(names)}, {clause}" for clause, names in labels.items()]
-    return f"W{'; w'.join(clauses[:_DIFFERENCES_MAX])}." if clauses else ""
+    clauses = [f"with {join_names(names)}, {clause}" for clause, names in labels.items()]
+    return upper_first(f"{'; '.join(clauses[:_DIFFERENCES_MAX])}.") if clauses else ""
 
 
 def _describe_contrast(shown: _Variant, others: Sequence[_Variant]) -> str:

@@ -26,7 +26,7 @@ References in a text
 --------------------
 
 In a text, a reference in braces becomes the median of the runs with its confidence interval, or for
-an anomaly the worst run. With ``first_page``, the intervals appear only in tables. ``{leader}`` and
+an anomaly the worst run. In a built-in suite, the intervals appear only in tables. ``{leader}`` and
 ``{leaderless}`` become the names of the systems, and backticks mark code. A text is omitted if one
 of its results is missing, or comes from a variant that ran without its settings.
 
@@ -136,9 +136,8 @@ Rules for times and load
   enough for 30 writes. Unless ``priority`` is set, the first leader is in the region and zone with
   the most clients.
 
-- ``worst-case`` needs one fault. The fault gets its own ``run.timer_seed``, and is measured twice
-  if it causes an election. It is simulated only once if the seed cannot change its result, unless
-  the experiment has its own ``seeds``.
+- ``worst-case`` needs one fault. The fault gets its own ``run.timer_seed``, so that the faults of
+  a report draw different election timeouts.
 
 - ``recovery`` needs a first fault with ``for``, a ``bandwidth`` fault as the second, and an open
   loop. The data, the bandwidth and the times grow, so that Raft takes a snapshot while the node is

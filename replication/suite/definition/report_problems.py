@@ -44,8 +44,6 @@ class _ReportValidator:
         for key in ("summary", "figure"):
             if chart := getattr(suite, key):
                 self._check_chart(here.at(key), chart)
-        if suite.first_page and not (suite.figure and suite.figure.kind == "grid"):
-            here.add("first_page", 'it needs a figure of the kind "grid"')
         for position, conclusion in enumerate(suite.conclusion):
             self._check_conclusion(here.at("conclusion", position), conclusion)
         for position, section in enumerate(suite.section):
@@ -122,7 +120,7 @@ class _ReportValidator:
             there, name = here.at("column", position), column.metric or chart.metric
             if column.draw == "guarantee":
                 _check_name_of_check(there, name)
-            elif name or chart.of or not all(row.own_metric or row.text for row in chart.row):
+            elif name or chart.of or not all(row.metric or row.text for row in chart.row):
                 _check_metric(there, "metric", name)
         for position, row in enumerate(chart.row):
             self._check_row(here.at("row", position), chart, row)
@@ -132,14 +130,11 @@ class _ReportValidator:
             _check_name_of_check(here, row.metric)
         elif row.metric or row.covers_column:
             _check_metric(here, "metric", row.metric)
-        if row.impact or row.text:
-            _check_row_without_metric(here, chart, row)
-        if (row.own_metric or row.draw) and any(c.draw == "guarantee" for c in chart.column):
+        if row.text:
+            _check_row_of_texts(here, chart, row)
+        if (row.metric or row.draw) and any(c.draw == "guarantee" for c in chart.column):
             here.add("metric", "a row has no metric or drawing next to a column of guarantees")
-        if chart.is_impact:
-            if len(row.of) != 1 or not row.of[0]:
-                here.add("of", "expected one variant")
-        elif row.covers_column:
+        if row.covers_column:
             _check_covering_row(here, row)
         elif len(row.of) not in (1, len(chart.column)) or not any(row.of):
             here.add("of", f"expected one variant, or {len(chart.column)}: one for each column")
@@ -212,13 +207,12 @@ def _check_covering_row(here: Problems, row: RowTable) -> None:
         here.add("metric", f'a total needs a count, such as "lost-writes", not "{row.metric}"')
 
 
-def _check_row_without_metric(here: Problems, chart: ChartTable, row: RowTable) -> None:
-    key = "impact" if row.impact else "text"
+def _check_row_of_texts(here: Problems, chart: ChartTable, row: RowTable) -> None:
     if chart.kind != "grid":
-        here.add(key, 'only a row of a chart of the kind "grid" has this key')
-    elif row.metric or row.random_node or (row.impact and row.text):
-        here.add(key, "expected only one of metric, impact and text; random_node needs a metric")
-    elif row.text and len(row.text) != len(chart.column):
+        here.add("text", 'only a row of a chart of the kind "grid" has this key')
+    elif row.metric or row.random_node:
+        here.add("text", "expected either a metric or a text; random_node needs a metric")
+    elif len(row.text) != len(chart.column):
         here.add("text", f"expected {pluralize(len(chart.column), 'text')}: one for each column")
 
 

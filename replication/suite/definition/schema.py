@@ -13,6 +13,7 @@ from pydantic import BeforeValidator, Field
 from replication.analysis.intervals import SAMPLES_MIN
 from replication.plan.schema.tables import CpuShare, Section, schema_field
 from replication.plan.units import format_for_message
+from replication.promises import Design
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
@@ -20,27 +21,13 @@ SIDES: tuple[Side, ...] = ("leader", "leaderless")
 SEEDS_MAX = 20
 # In the label of a variant or of a row, ``{setup.NAME}`` is a fact about its own setup.
 OWN_SETUP = re.compile(r"\{setup\.([^{}]*)\}")
-# One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
-Design = Literal["single-leader", "consensus", "quorum"]
 # ``language.RULES`` describes them, and ``adapted_constants`` has the formulas.
 Adaptation = Literal["failover", "worst-case", "recovery", "election-timeout", "most-clients"]
 ChartKind = Literal[
     "bars", "grid", "nodes", "capacity", "throughput", "node-shares",
     "read-latency", "write-latency", "writes", "conflicts",
-    "availability", "phases", "products", "impact",
+    "availability", "phases", "products",
 ]  # fmt: skip
-Impact = Literal[
-    "fault", "isolated-clients", "updates", "failed", "slow", "outage", "unserved-isolated"
-]
-_IMPACT_METRICS: dict[Impact, str] = {
-    "fault": "write-outage",
-    "isolated-clients": "windows.during_minority_side.writes.ok_share",
-    "updates": "lost-elements",
-    "failed": "unserved-writes",
-    "slow": "slow-writes",
-    "outage": "write-outage",
-    "unserved-isolated": "windows.during_minority_side.writes.ok_share",
-}
 MOST_CLIENTS, WORST_CASE = "most-clients", "worst-case"
 EACH_NODE = "{node}"  # a choice that contains it stands for one choice for each node
 
@@ -445,25 +432,9 @@ class RowTable(Section):
         "if true, the row's runs have other settings than the columns name, so a summary row "
         "leaves them out",
     )
-    impact: Impact | None = schema_field(
-        None,
-        "instead of a metric, the lines of a report's cell (fault, isolated-clients, or updates "
-        "of a set), or one figure on the writes (failed, slow, outage, or unserved-isolated)",
-        "failed",
-    )
     text: list[str] = schema_field(
         [], "instead of a metric, a text for each column", ["one", "none"]
     )
-
-    @property
-    def own_metric(self) -> str:
-        """The metric that replaces those of the columns; for an ``impact``, its counterpart."""
-        return _IMPACT_METRICS[self.impact] if self.impact else self.metric
-
-    @property
-    def topic(self) -> str:
-        """The name of the row's group, without the details that follow a colon."""
-        return self.group.partition(":")[0]
 
     @property
     def covers_column(self) -> bool:
@@ -510,8 +481,6 @@ class ChartTable(Section):
     - ``bars`` shows the ``metric`` of each variant as a bar.
     - ``nodes`` shows the ``metric`` by cluster size, with a line for each system.
     - ``grid`` is a table with your own rows and columns.
-    - ``impact`` lists each run under its kind of fault, with its failed and slow requests, its
-      outage, its latency, and its lost or stale data.
     - ``phases`` shows the phases of one failover, above the requests of that period.
     - ``writes`` shows the outcomes of writes over time, in the run with the worst loss, or else
       with the median of ``metric`` (``write-outage`` by default).
@@ -535,13 +504,6 @@ class ChartTable(Section):
 
     In the title of a grid, ``{setup.NAME}`` quotes a fact of all its variants. In the label, note
     or group of a row, it quotes a fact of the row's first variant that runs.
-
-    Tables of faults
-    ----------------
-
-    A chart of the kind ``impact`` has rows like a grid, but takes no ``column``. Each row names one
-    variant in ``of``. Its ``group`` is a heading, its ``label`` replaces the name of the system,
-    and its ``note`` is appended to that name.
     """
 
     kind: ChartKind = schema_field("bars", "what the chart shows")
@@ -553,12 +515,8 @@ class ChartTable(Section):
     row: list[RowTable] = Field(default_factory=list)
 
     @property
-    def is_impact(self) -> bool:
-        return self.kind == "impact"
-
-    @property
     def is_table(self) -> bool:
-        return self.kind == "grid" or self.is_impact
+        return self.kind == "grid"
 
     def rows(self, suite: "Suite") -> list[RowTable]:
         """Return the rows of a grid: those that it lists, and one for each variant in ``of``."""
@@ -594,7 +552,8 @@ class SectionTable(Section):
 
     ``report`` selects generated content:
 
-    - ``failover`` shows a chart of the kind ``impact``, and the steps of a failover.
+    - ``failover`` shows each variant's failed writes, outage and lost or stale data, and the steps
+      of a failover.
     - ``recovery`` shows the catch-up of one node.
     - ``conflicts`` shows conflicts and how they were resolved.
     - ``key`` shows the history of one key.
@@ -702,16 +661,11 @@ class Suite(Section):
     note: list[Text] = schema_field(
         [], "paragraphs about the method", ["Each run has its own seed."]
     )
-    first_page: bool = schema_field(
-        False,
-        "whether a grid in figure is the report's first page, with the setup below it; the "
-        "terminal then prints sections and claims only with --full",
-    )
     diagram: bool = schema_field(False, "whether the report has a diagram of the two designs")
     summary: ChartTable | None = schema_field(
         None,
         "a chart that is measured and printed before the main chart; by default the included "
-        "suite's figure, unless first_page is set",
+        "suite's figure",
         {"metric": "write-p50", "of": ["crash"]},
     )
     figure: ChartTable | None = schema_field(
@@ -744,11 +698,6 @@ class Suite(Section):
     @property
     def claims(self) -> list[ClaimTable]:
         return [claim for section in self.section for claim in section.claim]
-
-    @property
-    def has_first_page(self) -> bool:
-        """Whether the report has its first page, which a selection of sections lacks."""
-        return self.first_page and self.figure is not None
 
     @property
     def main_charts(self) -> list[ChartTable]:

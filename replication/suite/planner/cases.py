@@ -5,15 +5,12 @@ from dataclasses import dataclass
 
 from replication.plan.scenario import Scenario
 from replication.plan.validation.model_limits import replaceable_models
+from replication.promises import Design
 from replication.protocol import Family
-from replication.suite.definition.schema import Design
 
 NO_FAULT_LABEL = "no fault"  # of a control run, which several cases may share
 NEEDS_SEEDS = "it runs only with --seeds"
-REPEATS = "it would repeat another variant"
-OWN_SETUP_ONLY = "it ignores the setup file"
-# With these reasons, a variant has nothing to show for the setup. So no report misses it.
-NEEDLESS = (OWN_SETUP_ONLY, REPEATS)
+REPEATS = "it would repeat another variant"  # so no report misses it
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,8 +38,6 @@ class Case:
     # It is measured, and also simulated, because it is compared with a case that is only simulated.
     is_simulated_baseline: bool = False
     repetitions: int | None = None  # see ``ExperimentTable``
-    measured_runs: int = 1  # on real processes, without ``repetitions`` and the user's seeds
-    depends_on_seed: bool = True  # if false, it is simulated only with the first seed
     is_lengthened: bool = False  # ``adapt`` has made its fault longer
 
     @property

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterable, Sequence, Set
-from dataclasses import replace
 
 from replication.batch.options import MAIN
 from replication.errors import ConfigError
@@ -10,7 +9,7 @@ from replication.plan.problems import did_you_mean
 from replication.protocol import Family
 from replication.suite.definition.references import parse_condition, references_in
 from replication.suite.definition.schema import ConclusionTable, SectionTable, StatementTable, Suite
-from replication.suite.planner.cases import OWN_SETUP_ONLY, Case
+from replication.suite.planner.cases import Case
 
 
 def cases_named_by(section: SectionTable, suite: Suite) -> set[str]:
@@ -104,17 +103,6 @@ def select_sections(
         notes = [note for note in suite.note if cases_of_statement(note, suite) <= needed]
         reduced |= {"figure": suite.figure, "conclusion": conclusions, "note": notes}
     return suite.model_copy(update=reduced), [case for case in cases if case.id in needed]
-
-
-def without_own_setup(cases: Sequence[Case], suite: Suite) -> list[Case]:
-    """Skip the cases that ignore a setup file, because a first page for that file omits them."""
-    ignoring = suite.own_setup_cases
-    return [
-        replace(case, simulate=False, measure=False, unavailable=OWN_SETUP_ONLY)
-        if case.id in ignoring
-        else case
-        for case in cases
-    ]
 
 
 def _is_main(suite: Suite, title: str) -> bool:

@@ -6,23 +6,11 @@ from zlib import crc32
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
-from replication.history import OperationKind
-from replication.plan.guarantees import effective_guarantees
-from replication.plan.model import Route
-from replication.plan.plan import Plan
-from replication.plan.workloads.operations import GeneratedWorkload
-from replication.promises import DEFAULT_LEVEL, Promises
-from replication.protocol import Family
-from replication.setup_report.topology import causes_election, spares_leader_and_majority
 from replication.suite.definition.schema import WORST_CASE, ExperimentTable, Suite, VariantTable
 from replication.suite.user_setup.request import Request
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
-ELECTION_RUNS = 2  # on real processes
 _TIMER_SEEDS = 9_999
-# With clients in three regions, the mean latency of 100 writes varied by 3 % between seeds, and
-# that of 25 writes by 35 %.
-_REQUESTS_FOR_ONE_SEED_MIN = 100
 
 
 def choose_seeds(
@@ -33,8 +21,6 @@ def choose_seeds(
     *,
     real: bool,
     choice_count: int = 0,
-    measured_runs: int = 1,
-    depends_on_seed: bool = True,
 ) -> list[tuple[int, int]]:
     """Return the seed and the position of the choice for each run of a variant.
 
@@ -43,8 +29,7 @@ def choose_seeds(
     """
     seeds, choice_count = request.seeds, choice_count or len(experiment.choices) or 1
     if repetitions is None:
-        simulated_runs = suite.seed_count(experiment) if depends_on_seed else 1
-        seeds = seeds or range(1, 1 + (measured_runs if real else simulated_runs))
+        seeds = seeds or range(1, 1 + (1 if real else suite.seed_count(experiment)))
         return [*product(seeds, range(1 if real else choice_count))]
     if len(seeds) < 2:
         first = seeds[0] if seeds else 1
@@ -74,64 +59,6 @@ def timer_overrides(experiment: ExperimentTable) -> list[str]:
         return []
     fault = f"{experiment.name}/".encode()
     return [f"run.timer_seed={1 + crc32(fault) % _TIMER_SEEDS}"]
-
-
-def count_measured_runs(experiment: ExperimentTable, plan: Plan, family: Family) -> int:
-    """Return how often a case is measured: again only if its outage depends on random timers.
-
-    Real databases are too slow to repeat them unasked.
-    """
-    if WORST_CASE not in experiment.adapt or family is not Family.LEADER:
-        return 1
-    choice = plan.backends[family]
-    backend = load_backend(choice.path)
-    has_election = backend.promises(choice.settings, len(plan.nodes)).election is not None
-    return ELECTION_RUNS if has_election and not backend.engine and causes_election(plan) else 1
-
-
-def depends_on_seed(experiment: ExperimentTable, plan: Plan, family: Family) -> bool:
-    """Return whether further seeds can change what a failover table shows for a plan.
-
-    They can for nearly every fault, because the seed decides the election timeouts, and which
-    requests are under way at a node when it fails. The exception is the fault of Raft followers
-    that serve no clients, where the seed only moves a latency by a few percent, unless the run has
-    few writes, or can lose data, read stale data or refuse an update.
-    """
-    if WORST_CASE not in experiment.adapt or experiment.seeds:
-        return True
-    backend = load_backend(plan.backends[family].path)
-    promises = effective_guarantees(plan, family, backend)
-    workload = plan.workload
-    if type(workload) is not GeneratedWorkload or _allows_anomalies(plan, family, promises):
-        return True
-    if plan.estimated_operations * (workload.write_fraction or 1) < _REQUESTS_FOR_ONE_SEED_MIN:
-        return True
-    if not plan.faults:
-        return False
-    if backend.name != "raft" or DEFAULT_LEVEL in promises.follower_read_levels:
-        return True
-    return plan.route(family) is not Route.FOLLOW or not spares_leader_and_majority(plan)
-
-
-def _allows_anomalies(plan: Plan, family: Family, promises: Promises) -> bool:
-    """Return whether a race or a lag can lose a write, make a read stale or refuse an update."""
-    kinds = {*plan.workload.operation_kinds, plan.update_kinds.get(family)}
-    if OperationKind.COMPARE_AND_SET in kinds or _loses_racing_updates(plan, family, promises):
-        return True
-    if plan.consistency(family, OperationKind.GET):
-        return True
-    # Overlapping quorums lose nothing either, unless clocks are skewed or tombstones are purged.
-    return not ((promises.durable and promises.fresh) or promises.overlap)
-
-
-def _loses_racing_updates(plan: Plan, family: Family, promises: Promises) -> bool:
-    """Return whether an unconditional put can overwrite a concurrent update of its key."""
-    workload = plan.workload
-    if not getattr(workload, "reads_before_each_write", False) or family in plan.updates_applied:
-        return False
-    # A union of siblings cannot add up a counter, and it brings removed items back.
-    can_merge = workload.kind in ("register", "set") and not getattr(workload, "items_max", 0)
-    return not (promises.keeps_siblings and can_merge)
 
 
 def check_run_count(suite: Suite, request: Request, place: str) -> None:

@@ -65,8 +65,6 @@ def plan_cases(
     baselines = simulated_baselines(suite, cases)
     in_summary = _shown_cases(suite, suite.summary, cases)
     in_figure = _shown_cases(suite, suite.figure, cases)
-    if suite.first_page and request.setup:
-        in_figure -= suite.own_setup_cases
     return [
         replace(
             case,

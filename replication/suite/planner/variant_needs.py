@@ -3,9 +3,9 @@
 from replication.backends.models import find_model
 from replication.plan.metrics import find_metric
 from replication.plan.resolution.backend_settings import setting_names
-from replication.promises import Promises
+from replication.promises import Design, Promises
 from replication.protocol import Backend
-from replication.suite.definition.schema import Design, NeedsTable
+from replication.suite.definition.schema import NeedsTable
 from replication.v1 import storage_pb2
 
 _VERSIONS = {"siblings": "dvv", "last-write-wins": "lww"}
@@ -17,19 +17,9 @@ _DESIGN_NAMES: dict[Design, str] = {
 }
 
 
-def designs_of(promises: Promises) -> list[Design]:
-    """Return the designs that a system belongs to."""
-    belongs: dict[Design, bool] = {
-        "single-leader": promises.has_leader,
-        "consensus": promises.one_order and promises.durable,
-        "quorum": promises.n > 0 and not promises.one_order,
-    }
-    return [design for design, is_member in belongs.items() if is_member]
-
-
 def skip_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str:
     """Return why the variant is useless on this system even with its defaults; else ""."""
-    if needs.design and needs.design not in designs_of(promises):
+    if needs.design and needs.design not in promises.designs:
         return f"{backend.title} has no {_DESIGN_NAMES[needs.design]}"
     if needs.update == "compare-and-set" and backend.lacks_compare_and_set:
         return f"{backend.title} has no compare-and-set"

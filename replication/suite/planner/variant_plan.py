@@ -32,13 +32,10 @@ from replication.suite.planner.base_plan import (
 from replication.suite.planner.cases import NEEDS_SEEDS, Case
 from replication.suite.planner.provenance import choose_provenance
 from replication.suite.planner.seeds import (
-    count_measured_runs,
     count_repetitions,
-    depends_on_seed,
     timer_overrides,
 )
 from replication.suite.planner.variant_needs import (
-    designs_of,
     overrides_for,
     skip_reason,
     unmet_reason,
@@ -116,10 +113,8 @@ def plan_variant(
         choices=[compile_side(source, [*before, c, *after], family) for c in experiment.choices],
         relative_to=variant.relative_to and f"{experiment.name}.{variant.relative_to}",
         redundancy=str(redundancy(plan, family)),
-        designs=designs_of(backend.promises(plan.backends[family].settings, len(plan.nodes))),
+        designs=backend.promises(plan.backends[family].settings, len(plan.nodes)).designs,
         repetitions=count_repetitions(experiment, variant, request),
-        measured_runs=count_measured_runs(experiment, plan, family),
-        depends_on_seed=depends_on_seed(experiment, plan, family),
         is_lengthened=any(entry.startswith(f"{FAULT_DURATION}=") for entry in last),
     )
     case = choose_provenance(case, plan, experiment, variant, request)

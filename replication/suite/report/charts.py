@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace
-from functools import partial
 
 from replication.backends.registry import LIKE
 from replication.report.charts import metric_charts, series_timelines
@@ -13,21 +12,18 @@ from replication.report.charts.grid import (
     Row,
     build_grid,
     grid_chart,
-    without_columns,
 )
 from replication.report.charts.products import products_chart
-from replication.report.documents.model import Chart, Table, plain_text
+from replication.report.documents.figure_cells import FigureCell
+from replication.report.documents.model import Chart, Span, Table, plain_text
 from replication.report.documents.series import RANDOM_NODE, Series
 from replication.report.documents.tables import metric_label
 from replication.report.sections.capacity import CAPACITY, capacity_chart
 from replication.report.sections.failover_report import phases_chart
 from replication.report.sections.throughput import node_shares_chart, throughput_chart
 from replication.suite.definition.schema import OWN_SETUP, SIDES, ChartTable, RowTable
-from replication.suite.report.grid_cells import impact_cells, text_cells
-from replication.suite.report.impact.tables import impact_metrics, impact_tables
 from replication.suite.report.statements import fill_text
 from replication.suite.results import Results
-from replication.wording.phrases import join_names
 
 _SETUP_REFERENCE = re.compile(r"\{[^{}]*\.setup\.[^{}]*\}")
 _OWN_SETTINGS_GROUP = "With the system's own settings"
@@ -37,13 +33,10 @@ _NOT_RUN_GROUP = "Not run"
 def draw_charts(
     chart: ChartTable, results: Results, pending: Set[str] = frozenset(), *, brief: bool = False
 ) -> Sequence[Chart | Table]:
-    """Return what a chart of any kind draws: several impact tables, and else at most one chart.
+    """Return a chart of any kind, or nothing if no run has its data.
 
     ``pending`` has the cases that still wait for a run. A terminal gets a ``brief`` grid.
     """
-    if chart.kind == "impact":
-        title, caption = plain_label(chart.title, results), plain_label(chart.caption, results)
-        return impact_tables(chart, results, title, caption)
     if chart.kind == "grid":
         return [grid_chart(plan_grid(chart, results, pending), brief=brief)]
     return [*filter(None, [_draw_chart(chart, results)])]
@@ -88,33 +81,12 @@ def plan_grid(chart: ChartTable, results: Results, pending: Set[str] = frozenset
     """Return the cells of a chart of the kind "grid"."""
     rows, waits = [], []
     is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
-    omitted = _needless_columns(chart, results) if _is_first_page(chart, results) else set()
     for written, row in grid_rows(chart, results):
         case_ids = written.case_ids(len(chart.column))
-        # The caption does not list the variants of a column that is omitted.
-        shown = [None if at in omitted else series for at, series in enumerate(row.series)]
-        rows.append(replace(row, series=shown))
+        rows.append(row)
         waits.append([is_waiting if row.covers_column else each in pending for each in case_ids])
     title, caption = grid_title(chart, results), grid_caption(chart, results)
-    columns, is_first_page = grid_columns(chart, results), _is_first_page(chart, results)
-    grid = build_grid(title, columns, rows, caption, waits, is_first_page=is_first_page)
-    return without_columns(grid, omitted) if is_first_page else grid
-
-
-def _is_first_page(chart: ChartTable, results: Results) -> bool:
-    return results.suite.first_page and chart is results.suite.figure
-
-
-def _needless_columns(chart: ChartTable, results: Results) -> set[int]:
-    """Return the positions of the columns that repeat an earlier one, or in which nothing runs."""
-    positions = {*range(len(chart.column))}
-    for row in planned_rows(chart, results):
-        for position, case_id in enumerate(row.case_ids(len(chart.column))):
-            case = results.cases.get(case_id)
-            if case and case.setup and not (case.generic or case.unavailable):
-                positions.discard(position)
-    columns = grid_columns(chart, results)
-    return positions | {at for at, column in enumerate(columns) if column in columns[:at]}
+    return build_grid(title, grid_columns(chart, results), rows, caption, waits)
 
 
 def grid_title(chart: ChartTable, results: Results) -> str:
@@ -142,9 +114,6 @@ def grid_caption(chart: ChartTable, results: Results) -> str:
 
     A variant that places its leader is left out, because its row has a note if that failed.
     """
-    if _is_first_page(chart, results):
-        # The setup below it names the leader's region.
-        return f"{plain_label(chart.caption, results)} {_left_out_note(chart, results)}".strip()
     shown = results.suite.case_ids(chart.selectors) if chart is results.suite.figure else []
     shown = [case_id for case_id in shown if case_id not in results.left_out_of_answer]
     regions: dict[str, set[str]] = {}
@@ -160,16 +129,6 @@ def grid_caption(chart: ChartTable, results: Results) -> str:
         if names:
             sentences.append(f"{system}'s first leader was in {' or '.join(sorted(names))}.")
     return " ".join(filter(None, sentences))
-
-
-def _left_out_note(chart: ChartTable, results: Results) -> str:
-    """Return a sentence with the groups that have no row, because they ignore the setup file."""
-    shown = {row.topic for row in planned_rows(chart, results)}
-    left_out = (row for row in chart.row if not results.left_out_of_answer.isdisjoint(row.of))
-    topics = dict.fromkeys(f'"{row.topic}"' for row in left_out if row.topic not in {*shown, ""})
-    if not topics:
-        return ""
-    return f"The table omits {join_names([*topics], None)}, whose runs have their own setup."
 
 
 def grid_columns(chart: ChartTable, results: Results) -> list[Column]:
@@ -243,7 +202,7 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     label, note = plain_label(row.label, results) or present[0].name, row_note(row, results)
     settings = {configuration for _, configuration in _setups(row, results)}
     is_generic = any(results.cases[case_id].generic for case_id in case_ids if case_id)
-    names_systems_in_columns = bool(row.draw or row.own_metric or row.text)
+    names_systems_in_columns = bool(row.draw or row.metric or row.text)
     if names_systems_in_columns:
         # The columns name the systems, so the label cannot give way to one system's settings.
         for position, case_id in enumerate(case_ids):
@@ -255,16 +214,24 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     is_regrouped = is_generic and not names_systems_in_columns
     group = _row_group(row, chart, results, is_generic=is_regrouped)
     built = Row(
-        label, all_series, note, group, row.own_metric, row.draw, row.random_node, row.other_setup
+        label, all_series, note, group, row.metric, row.draw, row.random_node, row.other_setup
     )
     if row.text:
-        cells = text_cells(row, chart, results)
+        cells = _text_cells(row, chart, results)
         return replace(built, draw="text", make_cells=lambda _: cells)
-    if not row.impact:
-        return built
-    has_main_row = any(each.impact == "fault" and each.of == row.of for each in chart.row)
-    is_part = row.impact == "isolated-clients" and has_main_row
-    return replace(built, make_cells=partial(impact_cells, row.impact), is_part=is_part)
+    return built
+
+
+def _text_cells(row: RowTable, chart: ChartTable, results: Results) -> list[FigureCell]:
+    """Return the texts of a row. One is left out if its column's system has another design."""
+    cells = []
+    case_ids = row.case_ids(len(chart.column))
+    for text, column, case_id in zip(row.text, chart.column, case_ids, strict=True):
+        case = results.cases.get(case_id)
+        is_planned = case is not None and bool(case.setup) and not case.generic
+        applies = case and is_planned and (column.about is None or column.about in case.designs)
+        cells.append(FigureCell(Span(text if applies else "")))
+    return cells
 
 
 def _leader_notes(row: RowTable, results: Results) -> Iterator[str]:
@@ -282,7 +249,7 @@ def _leader_notes(row: RowTable, results: Results) -> Iterator[str]:
 
 def _row_group(row: RowTable, chart: ChartTable, results: Results, *, is_generic: bool) -> str:
     """Return a row's heading. A literal one is left out if it may not fit the user's choices."""
-    if not (row.has_planned_group or _needs_groups(chart) or _is_first_page(chart, results)):
+    if not (row.has_planned_group or _needs_groups(chart)):
         return row.group if _groups_apply(results) else ""
     if is_generic:
         return _OWN_SETTINGS_GROUP
@@ -327,11 +294,9 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                 cells = zip(chart.column, row.case_ids(len(chart.column)), strict=True)
                 for column, case_id in cells:
                     if case_id and not row.text and (row.draw or column.draw) != "guarantee":
-                        metric = row.own_metric or column.metric or chart.metric
+                        metric = row.metric or column.metric or chart.metric
                         prefix = RANDOM_NODE if row.random_node else ""
                         yield results.series[case_id], prefix + metric
-        case "impact":
-            yield from impact_metrics(chart, results)
         case "capacity":
             yield from ((series, CAPACITY) for series in all_series)
         case "availability":

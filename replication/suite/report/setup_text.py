@@ -2,15 +2,35 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
 
 from replication.plan.units import toml_value
 from replication.report.documents.model import Block, Bullets, Details, Heading, Paragraph, Span
+from replication.report.documents.series import comparable
 from replication.suite.definition.schema import SIDES, SectionTable
 from replication.suite.planner.section_filter import cases_named_by
 from replication.suite.results import Results, StoredCase
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, upper_first
 
 _NAMES_MAX = 4
+_SOURCES = {"measured": "measured on real processes"}
+
+
+def describe_source(results: Results) -> str:
+    """Return a sentence such as "Simulated with replication 0.11.0 on 2027-01-04."."""
+    figure = results.suite.figure
+    case_ids = results.suite.case_ids(figure.selectors if figure else [])
+    runs = [run for case_id in case_ids for run in results.findings.get(case_id, ())]
+    if not runs:
+        return "No run of this page has finished."
+    first = min(runs, key=lambda run: run.started_unix_ns)
+    day = datetime.fromtimestamp(first.started_unix_ns / 1e9, UTC).date()
+    shown = comparable([results.series[case_id] for case_id in case_ids])
+    sources = dict.fromkeys(run.provenance for series in shown for run in series.runs)
+    text = " and ".join(_SOURCES.get(source, source) for source in sources)
+    if version := first.versions.get("replication"):
+        text += f" with replication {version}"
+    return upper_first(f"{text} on {day.isoformat()}.")
 
 
 def setup_paragraphs(results: Results) -> list[Paragraph]:
@@ -29,42 +49,21 @@ def _describe_different_clients(results: Results) -> str:
 
 
 def _common_setup(results: Results) -> list[Paragraph]:
-    """Return the setup, and how it differs from its file. Only an impact table has one without."""
-    setup, figure = results.request.setup, results.suite.figure
-    shown = _shown_cases(results)
-    if not shown or not (setup or (figure and figure.is_impact)):
+    """Return the setup, and how it differs from its file."""
+    setup, shown = results.request.setup, _shown_cases(results)
+    if not (shown and setup):
         return []
     # The page above these sections has the user's setup, and each says what it replaces.
     if results.first_page and shown.keys() <= results.left_out_of_answer:
         return []
-    texts = {f"Setup from {setup.source}" if setup else "Setup": _describe_setup(shown, results)}
+    texts = {f"Setup from {setup.source}": _describe_setup(shown, results)}
     if added := _describe_added(shown):
         texts["Where your file has no setting, the report chose"] = f"{added}."
-    if setup and setup.unused:
+    if setup.unused:
         texts["The report ignores these parts of your file"] = f"{join_names(setup.unused, None)}."
     if replacements := _describe_replacements(shown, results):
         texts["Settings that the suite replaces"] = f"{'; '.join(replacements)}."
     return [Paragraph([Span(lead, "strong"), Span(f": {text}")]) for lead, text in texts.items()]
-
-
-def departures_from_file(results: Results) -> list[tuple[str, str]]:
-    """Return the parts of the setup file that the main results don't have, each after a label."""
-    setup, entries = results.request.setup, []
-    if setup and setup.unused:
-        unused = join_names(setup.unused, None)
-        entries.append(("Your file", f"the report does not use the {unused} of {setup.source}"))
-    if replacements := _describe_replacements(_shown_cases(results), results):
-        entries.append(("Replaced", "; ".join(replacements)))
-    return entries
-
-
-def added_settings_note(results: Results) -> list[Block]:
-    """Return a note on the settings of the main results that the setup file left to the suite."""
-    added = _describe_added(_shown_cases(results))
-    if not (added and results.request.setup):
-        return []
-    text = f"Where {results.request.setup.source} has no setting, the report chose {added}."
-    return [Paragraph(text, "small")]
 
 
 def own_setup_introduction(results: Results) -> list[Block]:

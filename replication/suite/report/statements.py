@@ -27,7 +27,7 @@ def fill_text(
     Return None if the text is empty, or refers to a result that does not exist or that was
     obtained without its variant's settings: the text would then describe something else. A text
     that ``is_neutral`` names no setting, so it accepts such results. A text that quotes or rests on
-    a count of "none seen" ends with a remark that says so. A suite with ``first_page`` has its
+    a count of "none seen" ends with a remark that says so. A built-in suite has its
     intervals only in its tables.
     """
     line: list[Span] = []
@@ -47,7 +47,7 @@ def fill_text(
                 rests_on_none_seen = True
             else:
                 # A worst run's frequency always stays, because the number would mislead without it.
-                has_interval = not results.suite.first_page or figure.frequency
+                has_interval = not results.is_built_in or figure.frequency
                 line += figure.with_interval() if has_interval else [figure.number()]
             figures.append(figure)
         elif kind == "system":

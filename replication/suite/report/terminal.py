@@ -8,7 +8,6 @@ from pathlib import Path
 
 from rich.console import Console
 
-from replication.plan.load import find_suite, is_shipped
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -42,8 +41,6 @@ from replication.suite.report.compose import (
     skipped_sections,
     warning_blocks,
 )
-from replication.suite.report.first_page.blocks import first_page_blocks
-from replication.suite.report.first_page.warnings import other_violations, other_warnings
 from replication.suite.report.notes import INCONCLUSIVE, suite_notes
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.verdicts import (
@@ -54,7 +51,6 @@ from replication.suite.report.verdicts import (
 )
 from replication.suite.results import Results
 from replication.wording.notes import Note
-from replication.wording.phrases import pluralize
 
 _WARNINGS_MAX = 2
 
@@ -66,7 +62,7 @@ class AnswerPrinter:
         self.console = console
         self._results = results
         self._printed: list[Block] = []  # the warnings and the tables so far
-        self._unprinted_setup = [] if results.suite.has_first_page else setup_paragraphs(results)
+        self._unprinted_setup = setup_paragraphs(results)
 
     def print_setup(self) -> None:
         """Print the setup of the user's file, unless it has been printed."""
@@ -90,16 +86,9 @@ class AnswerPrinter:
                 for case_id, series in results.series.items()
             }
             pending = {case_id for case_id in pending if _lacks_measurement(case_id, results)}
-        # These tables have no cells that could wait for a run.
-        if chart.is_impact and not pending.isdisjoint(results.suite.case_ids(chart.selectors)):
-            return []
         return [
             block for block in _brief_blocks(chart, results, pending) if isinstance(block, Table)
         ]
-
-    def print_first_page(self) -> None:
-        """Print the first page. A second call prints only the warnings that later runs added."""
-        self._print_new(first_page_blocks(self._results, brief=True))
 
     def _print_new(self, blocks: Sequence[Block]) -> None:
         new = [block for block in blocks if block not in self._printed]
@@ -115,7 +104,7 @@ class AnswerPrinter:
         # Until the last run has ended, every suite is incomplete.
         omitted = [INCONCLUSIVE] if is_early else []
         notes = [note for note in suite_notes(self._results) if note.kind not in omitted]
-        warnings = [] if self._results.suite.has_first_page else _warnings(self._results, notes)
+        warnings = _warnings(self._results, notes)
         self._print_new([*warnings, *tables])
 
     def print_answer(self, page: Path, *, full: bool = False) -> None:
@@ -125,11 +114,6 @@ class AnswerPrinter:
             footer = [*_footer(results, page)]
             blocks = [b for b in compose(results).blocks if not (b in footer or _lists_runs(b))]
             print_blocks([*blocks, *footer], console)
-            return
-        if results.suite.has_first_page:
-            self._print_new(self.tables(results.suite.summary))
-            self.print_first_page()
-            print_blocks([*_after_first_page(results), *_footer(results, page)], console)
             return
         self.print_setup()
         main = results.suite.figure
@@ -152,9 +136,6 @@ class AnswerPrinter:
 
 def answer_blocks(results: Results) -> list[Block]:
     """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
-    if results.suite.has_first_page:
-        page = [*first_page_blocks(results), *_after_first_page(results)]
-        return [*page, *continuation_blocks(results)]
     notes = suite_notes(results)
     return [
         *_warnings(results, notes),
@@ -162,19 +143,6 @@ def answer_blocks(results: Results) -> list[Block]:
         *_findings(results, results.suite.main_charts),
         *_capacity_limits(results, notes),
     ]
-
-
-def _after_first_page(results: Results) -> Iterator[Block]:
-    """Yield what a reader of the first page must know about the rest of the report."""
-    yield from other_violations(results)
-    if count := len(other_warnings(results)):
-        text = f"The report has {pluralize(count, 'warning')} about its other experiments."
-        yield Paragraph(text, "warning")
-    if place := describe_hosts(results.measured_sides()):
-        yield Paragraph([Span(place, "note")])
-    # A user's suite asks for its claims and its sections.
-    if not any((path := find_suite(name)) and is_shipped(path) for name in results.request.sources):
-        yield from _claims_and_sections(results)
 
 
 def _brief_blocks(

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from replication.analysis.analyse import analyse, run_checks
+from replication.analysis.analyse import analyse
 from replication.analysis.checks import CHECKS, causal
 from replication.checker.findings import Finding, Verdict
 from replication.checker.view import View
@@ -34,6 +34,7 @@ from tests.support.oracles.orders import (
     is_causally_consistent,
     violated_session_guarantees,
 )
+from tests.support.shortcuts import run_checks
 
 CHECK = {check.name: check for check in CHECKS}
 GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from replication.analysis.analyse import analyse, run_checks
+from replication.analysis.analyse import analyse
 from replication.checker.findings import Verdict
 from replication.history import SeenVersion
 from replication.history.record import WRITE_RETRIES
@@ -15,6 +15,7 @@ from replication.report.charts.grid import Column, Row, value_cells
 from replication.simulation.execute import simulate
 from tests.support.harness.made_results import made_results
 from tests.support.histories import REGISTER, SIBLINGS, SWAP, Script
+from tests.support.shortcuts import run_checks
 
 LOCAL_READS = replace(REGISTER, fresh=False)
 WITHOUT_SESSIONS = replace(REGISTER, idempotent=False)

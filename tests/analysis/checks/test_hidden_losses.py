@@ -2,10 +2,10 @@
 
 import pytest
 
-from replication.analysis.analyse import run_checks
 from replication.analysis.checks.hidden_losses import UNDECIDED
 from replication.history import OperationKind
 from tests.support.histories import REGISTER, Script
+from tests.support.shortcuts import run_checks
 
 
 def durability(script):

@@ -9,8 +9,8 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.request_counts import (
     KINDS,
     Part,
-    counts_by_place,
     counts_in_part,
+    counts_in_phase,
     counts_in_run,
 )
 from replication.plan.scenario import read_scenario
@@ -88,7 +88,8 @@ def test_the_metrics_of_a_fault_are_the_cells_of_its_phase(workload, seed):
     assert metric_value(side, "fault-late-writes") == writes.late
     acknowledged = writes.succeeded - writes.late
     assert metric_value(side, "fault-writes-acknowledged") == acknowledged / writes.count
-    places = counts_by_place(side, "writes", phase)
+    groups = (each for each in (*phase.groups, *phase.regions) if each.place)
+    places = {each.place: counts_in_phase(side, each.writes) for each in groups}
     assert [*places] == [region.name for region in side.regions]
     assert sum(place.count for place in places.values()) == writes.count
     assert metric_value(side, "fault-stale-reads") == reads.stale

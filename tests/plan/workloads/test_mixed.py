@@ -2,13 +2,13 @@
 
 import pytest
 
-from replication.analysis.analyse import run_checks
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from tests.support.shortcuts import run_checks
 
 
 def plan_with(duration="1s", **workload):

@@ -10,6 +10,7 @@ from replication.batch.runs import PlannedRun
 from replication.report.notes.recovery import recovery_notes
 from replication.wording.amounts import format_duration_ns
 from tests.support import findings_sample
+from tests.support.shortcuts import simulate_each
 
 SHORT = [
     *("cluster.leaderless=epaxos", "run.side=leaderless", "fault[1].after=committed"),
@@ -41,7 +42,7 @@ def test_the_note_has_the_sums_and_the_longest_wait_of_all_runs():
 @pytest.mark.long
 def test_the_wait_for_a_recovery_is_reported_and_so_is_its_absence():
     scenario = api.load_scenario("leader-crash", SHORT)
-    [run] = api.simulate_each([PlannedRun(scenario, 1)], runs=None)
+    [run] = simulate_each([PlannedRun(scenario, 1)], runs=None)
     side = run.sides["leaderless"]
     assert side.consensus.recovery_wait_ns > 200_000_000
     [remark] = [*recovery_notes([run])]

@@ -28,6 +28,7 @@ from replication.report.sections.variant_table import variant_tables
 from tests.support import reports
 from tests.support.findings_sample import derive, leader_crash
 from tests.support.recount import recount_requests
+from tests.support.shortcuts import simulate_each
 
 BASE = """
 measures = ["fault1-write-p50", "writes.p90_ms"]
@@ -59,7 +60,7 @@ def folder(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def runs(folder):
-    return api.simulate_each(planned(folder, BASE + VARIANTS), runs=folder, workers=1)
+    return simulate_each(planned(folder, BASE + VARIANTS), runs=folder, workers=1)
 
 
 @pytest.mark.long
@@ -87,7 +88,7 @@ def test_a_fault_keeps_its_name_in_a_variant_whose_target_is_pinned(runs):
 @pytest.mark.parametrize(("home", "clients"), [("n1", "all"), ("n2", "no")])
 def test_the_setup_says_whether_clients_are_isolated(tmp_path, home, clients):
     overrides = ["fault[1].target=n1", f'workload.placement=["{home}"]', "run.side=leaderless"]
-    [run] = api.simulate_each(planned(tmp_path, BASE, None, overrides), runs=None, workers=1)
+    [run] = simulate_each(planned(tmp_path, BASE, None, overrides), runs=None, workers=1)
     assert reports.setup_of(run)["Faults"].endswith(f"({clients} clients on the isolated side)")
 
 
@@ -133,7 +134,7 @@ def test_compare_and_set_rules_out_lost_updates(tmp_path, method, is_warned):
         *('measures=["lost-updates"]', "fault=[]", "run.side=leaderless", "versions=lww"),
         *("workload.keys.count=5000", f"workload.update.leaderless={method}"),
     ]
-    [run] = api.simulate_each(planned(tmp_path, BASE, None, overrides), runs=None, workers=1)
+    [run] = simulate_each(planned(tmp_path, BASE, None, overrides), runs=None, workers=1)
     assert ("no guarantee rules them out" in reports.terminal(run, width=100)) is is_warned
 
 

@@ -69,47 +69,19 @@ def test_an_error_names_its_place_or_its_cure(suite_file, old, new, message):
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "problem"),
-    [
-        ('["e.a"]', '["e.r"]', "no variant"),
-        ('["e.a"]', '["e.a", "e.b"]', "expected one variant"),
-    ],
-)
-def test_an_impact_table_row_names_one_variant_that_exists(tmp_path, old, new, problem):
-    text = """
-suite = 1
-figure = { kind = "impact", of = ["e"], row = [{ of = ["e.a"] }] }
-section = []
-[[experiment]]
-name = "e"
-scenario = "single-fault:leader-crash"
-variant = [
-  { name = "a", side = "leader" },
-  { name = "b", side = "leaderless" },
-]
-"""
-    (tmp_path / "mine.toml").write_text(text.replace(old, new))
-    with pytest.raises(ConfigError, match=problem):
-        load_suite(tmp_path / "mine.toml")
-
-
-@pytest.mark.parametrize(
     ("figure", "problem"),
     [
         ('kind = "grid", column = [{}], row = [{ of = ["e.leader"], text = ["", ""] }]', "1 text"),
-        ('kind = "grid", column = [{}], row = [{ of = ["e.leader"], impact = "lost" }]', "impact"),
         (
             'kind = "grid", column = [{}], '
-            'row = [{ of = ["e.leader"], impact = "slow", metric = "messages" }]',
-            "only one of",
+            'row = [{ of = ["e.leader"], text = ["a"], metric = "messages" }]',
+            "either a metric or a text",
         ),
-        ('kind = "impact", row = [{ of = ["e.leader"], text = ["a"] }]', 'the kind "grid"'),
-        ('kind = "bars", metric = "messages", of = ["e"]', "first_page"),
-        ('kind = "impact", of = ["e"]', "first_page"),
+        ('kind = "bars", row = [{ of = ["e.leader"], text = ["a"] }]', "grid"),
     ],
 )
-def test_a_row_has_one_content_and_a_first_page_is_a_grid(tmp_path, figure, problem):
-    text = f"suite = 1\nfirst_page = true\nfigure = {{ {figure} }}\n"
+def test_a_row_has_one_content(tmp_path, figure, problem):
+    text = f"suite = 1\nfigure = {{ {figure} }}\n"
     text += 'experiment = [{ name = "e", scenario = "single-fault:leader-crash" }]'
     (tmp_path / "mine.toml").write_text(text)
     with pytest.raises(ConfigError, match=problem):

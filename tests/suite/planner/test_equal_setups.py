@@ -10,7 +10,6 @@ from replication.suite.definition.schema import ChartTable
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import grid_rows
-from replication.suite.report.first_page.setup import setup_list
 from replication.suite.user_setup.request import Request
 from tests.support.harness.own_setup import printed_table
 from tests.support.harness.sentences import chosen_results
@@ -39,13 +38,11 @@ def test_all_cells_of_a_row_update_in_the_same_way(systems):
     cases = {case.id: case for case in plan_suite(part_of_suite("quick", ["writers"]), **systems)}
     methods = []
     suite = shipped_suite("quick")
-    for row in (*suite.figure.row, *suite.section[-1].chart[0].row):
+    for row in suite.section[-1].chart[0].row:
         if row.of and row.of[0] in cases:
             assert not any(cases[case_id].generic for case_id in row.of)
             methods.append({setup_of(cases[case_id])["update"] for case_id in row.of})
     assert methods == [
-        {"unconditional put"},
-        {"compare-and-set"},
         *[{"unconditional put"}] * 2,
         *[{"compare-and-set"}] * 2,
     ]
@@ -143,6 +140,6 @@ def test_a_crash_needs_a_failover_only_with_a_leader_for_the_plain_client_too(tm
 @pytest.mark.parametrize("route", Route)
 def test_the_setup_describes_the_client_that_ran(route):
     results = chosen_results("quick", overrides=[f"workload.route={route}"])
-    routing = {label.text: text for label, text in setup_list(results).entries}["Routing"]
+    routing = results.cases["crash.leaderless"].setup["routing"]
     assert ROUTING[route] in routing
     assert ("even" in routing) is (route in (Route.PLAIN, Route.PINNED))

@@ -1,4 +1,4 @@
-"""The sections of the failover report give each fault its own timers, and the seeds it needs."""
+"""The sections of the failover report give each fault its own timers, and a telling target."""
 
 import shlex
 from itertools import pairwise
@@ -48,14 +48,6 @@ def test_each_node_fault_hits_a_node_with_clients_in_both_designs():
 
 
 @pytest.mark.long
-def test_only_elections_are_measured_twice():
-    schedule, _ = plan_faults(ZONES)
-    keys = [*map(schedule.keys.get, schedule.measurements)]
-    assert {key.case_id for key in keys if key.seed > 1} == {"crash.leader", "pause.leader"}
-    assert sum(key.control for key in keys) == 2
-
-
-@pytest.mark.long
 def test_each_fault_has_its_own_timers_and_its_command_reproduces_them():
     schedule, _ = plan_faults(ZONES)
     elections = ("crash.leader", "pause.leader")
@@ -75,36 +67,3 @@ def test_each_fault_has_its_own_timers_and_its_command_reproduces_them():
     overrides = [value for option, value in pairwise(words) if option == "--set"]
     again = simulate(PlannedRun(load_scenario(words[2], overrides, ["leader"]), 1, ["leader"]))
     assert metric_value(again, "write-outage") == metric_value(sides[0], "write-outage")
-
-
-THREE_REGIONS = ("cluster.nodes=5", 'cluster.regions=["us-east","eu-west","us-west"]')
-
-
-def simulated_seeds(overrides):
-    """Return the seeds of the simulations, by case id and whether it is a control."""
-    schedule, _ = plan_faults(overrides)
-    seeds = {}
-    for key in map(schedule.keys.get, schedule.simulations):
-        seeds.setdefault((key.case_id, key.control), []).append(key.seed)
-    return seeds
-
-
-def test_only_controls_and_the_faults_of_idle_followers_are_simulated_once():
-    once = {key for key, seeds in simulated_seeds(THREE_REGIONS).items() if len(seeds) == 1}
-    followers = [f"{fault}.follower" for fault in NODE_FAULTS]
-    controls = {("crash.leader", True), ("crash.leaderless", True)}
-    assert once == controls | {(case_id, False) for case_id in followers}
-
-
-@pytest.mark.parametrize(
-    "override",
-    [
-        "workload.read_before_write=true",
-        "workload.consistency.leader.get=local",
-        "workload.mix={get=0.9,put=0.1}",  # few writes
-        "workload.route=plain",
-        "cluster.nodes=9",  # two followers are equally near
-    ],
-)
-def test_the_fault_of_a_follower_keeps_all_seeds_if_they_can_change_its_result(override):
-    assert simulated_seeds((*THREE_REGIONS, override))["pause.follower", False] == [1, 2, 3, 4, 5]

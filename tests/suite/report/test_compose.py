@@ -145,7 +145,7 @@ def test_the_page_is_complete_without_the_folders_of_its_runs(finished):
 
 def test_the_markdown_has_no_links_or_markup_and_aligns_its_numbers(finished):
     markdown = (finished[1] / "report.md").read_text()
-    assert re.search(r"seed 1, n\d +(\| +\d+ ){3}\| +\d+ ms", markdown)
+    assert re.search(r"\| Raft +\| +\d+( of \d+)? \| +\d+ ms", markdown)
     assert not re.search(r"\]\(|(?<!\\)<|\*not bold\*", markdown)
     rows = re.search(r"(\|.*\n)+", markdown.partition("## Failover")[2])[0].splitlines()
     assert len(rows) > 3
@@ -157,7 +157,7 @@ def test_the_terminal_has_the_table_of_every_section_if_there_is_no_figure(finis
     results = read_results(finished[1])
     results.suite = results.suite.model_copy(update={"section": results.suite.section * 9})
     AnswerPrinter(results, Console(width=80)).print_answer(finished[1])
-    assert capsys.readouterr().out.count("Writes during the fault") == 9
+    assert capsys.readouterr().out.count("Failover\n") == 9
 
 
 def test_a_conclusion_is_printed_only_if_it_held_in_every_run(finished):

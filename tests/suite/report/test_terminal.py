@@ -1,7 +1,6 @@
 """The terminal always has the numbers, with one figure in each cell and the warnings above them."""
 
 import io
-from dataclasses import replace
 
 import pytest
 from rich.cells import cell_len
@@ -22,13 +21,13 @@ from replication.suite.execute import SuiteProgress
 from replication.suite.report.charts import draw_charts, metrics_shown, plan_grid
 from replication.suite.report.statements import conclusion_lines
 from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.report.verdicts import count_verdicts, judge_claims
 from replication.suite.results import read_results, start_results
 from replication.suite.user_setup.request import Request
 from replication.wording.notes import Note
 from tests.support.harness.made_results import made_results
 from tests.support.harness.own_setup import printed_table
 from tests.support.harness.suites import plan_suite, shipped_suite
+from tests.support.published import pictured_chart
 
 PENDING = PENDING_CELL.value.text
 BOTH = ["crash.leader", "crash.w2"]
@@ -121,19 +120,6 @@ def test_the_text_follows_the_table_if_the_screen_has_room_for_both(results):
     assert text.index("Figure") < text.index(plain_text(next(conclusion_lines(results))))
 
 
-def test_a_built_in_suite_prints_its_first_page_without_sections_and_claims(results):
-    chart = FIGURE.model_copy(update={"title": "Second table"})
-    sections = [*results.suite.section, SectionTable(title="More", terminal=True, chart=[chart])]
-    results.suite = results.suite.model_copy(update={"section": sections, "first_page": True})
-    heading = count_verdicts(judge_claims(results.suite.section, results))
-    assert heading in " ".join(answer(results).split())
-    results.request = replace(results.request, sources=["comparison"])
-    text = " ".join(answer(results, force_terminal=True, height=10).split())
-    assert text.index(", simulated") < text.index("Figure") < text.index("Cluster")
-    assert heading not in text
-    assert "Second table" not in text
-
-
 def test_the_failed_writes_follow_a_row_of_outages(results):
     lines = answer(results).splitlines()
     [position] = (number for number, line in enumerate(lines) if line.startswith("Outage"))
@@ -186,9 +172,9 @@ def test_sections_without_runs_are_one_line_before_the_path(results):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["quick", "comparison"])
-def test_80_by_24_has_the_headings_and_the_first_pending_row_of_a_built_in_table(name):
-    suite = shipped_suite(name)
+def test_80_by_24_has_the_headings_and_the_first_pending_row_of_a_large_table():
+    suite = shipped_suite("comparison")
+    suite = suite.model_copy(update={"figure": pictured_chart(suite)})
     results = start_results(suite, Request("", True, {}), plan_suite(suite))
     last = [case for case in suite.case_ids(suite.figure.selectors) if results.cases[case].setup][
         -1

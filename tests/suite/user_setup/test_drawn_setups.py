@@ -8,10 +8,8 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
 from replication.plan.units import toml_value
-from replication.suite.report.impact.fault_cases import fault_cases
 from tests.support.harness import conflict_report
-from tests.support.harness.impact_tables import check_tables
-from tests.support.harness.own_setup import plan_main_table, printed_page, run_main_table
+from tests.support.harness.own_setup import plan_main_table, run_main_table
 
 FAULTS = {
     "crash": {"kind": "kill"},
@@ -83,15 +81,14 @@ def test_each_row_is_a_single_run_and_every_leader_fails_over(seed, tmp_path):
     text = draw_setup(seed)
     results, cases = run_main_table(tmp_path, "failover", text, seed=seed)
     singles = {}
-    for row in (row for row in fault_cases(results.suite.figure, results) if row.series.runs):
-        case, [run], stored = cases[row.case_id], row.series.runs, results.cases[row.case_id]
-        single = single_run(tmp_path, stored, case, run.side)
-        singles[row.case_id] = single
+    for case_id, series in ((k, each) for k, each in results.series.items() if each.runs):
+        [run] = series.runs
+        singles[case_id] = single = single_run(
+            tmp_path, results.cases[case_id], cases[case_id], run.side
+        )
         assert (run.side.phases, run.side.requests) == (single.phases, single.requests)
         for name in ("lost-writes", "lost-updates", "stale-reads", "write-outage", "read-outage"):
             assert metric_value(run.side, name) == metric_value(single, name), name
-    printed_page(results)
-    check_tables(results)
     for name in ("crash", "pause", "isolation"):
         side = singles[f"{name}.leader"]
         assert metric_value(side, "leader-changes") > 0, name

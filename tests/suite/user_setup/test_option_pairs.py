@@ -1,4 +1,4 @@
-"""Titles, labels and statements on loss agree with the runs, for all pairs of the main options."""
+"""Titles and labels agree with the runs, for all pairs of the main options."""
 
 import json
 import re
@@ -9,17 +9,13 @@ import pytest
 
 from replication.checker.findings import Verdict
 from replication.report.documents.markdown import compose_markdown
-from replication.report.documents.model import plain_text
-from replication.suite.definition.schema import ChartTable
 from replication.suite.execute import Execution
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import plan_grid
-from replication.suite.report.compose import compose, conclusion_paragraphs
-from replication.suite.report.impact.fault_cases import fault_cases
+from replication.suite.report.compose import compose
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
-from tests.support.harness.impact_tables import check_tables
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 
@@ -87,14 +83,9 @@ def test_a_report_agrees_with_its_runs(name, options, tmp_path):
     ):
         if chart.kind == "grid":
             check_grid(plan_grid(chart, results), options)
-        elif chart.kind == "impact":
-            for case in fault_cases(chart, results):
-                check_quorums(case.design, case.series, options)
-            check_tables(results, chart)
         else:
             names = [series.name for series in results.select(chart.of) if series.runs]
             assert len(names) == len({*names})
-    check_losses(results)
     if REGIONS[options.regions]:
         report = compose_markdown(compose(results), full=True)
         assert [region for region in DEFAULT_REGIONS if region in report] == []
@@ -162,24 +153,3 @@ def check_grid(grid, options):
             if series.family == "leaderless" and row.group.startswith(("Overwrite", "Siblings")):
                 overwrites = "last-write-wins" in side.configuration
                 assert overwrites is row.group.startswith("Overwrite")
-
-
-def lost_writes(all_series):
-    """Count from the records of the runs, and not with the metric that the suites use."""
-    count = 0
-    for side in (run.side for series in all_series for run in series.runs):
-        count += side.conflicts.lost_count
-    return count
-
-
-def check_losses(results):
-    sentences = [plain_text(each.line) for each in conclusion_paragraphs(results)]
-
-    def is_printed(words):
-        return any(words in sentence for sentence in sentences)
-
-    if is_printed("had no stale read and lost no write"):
-        assert lost_writes(results.select(["partition.leader"])) == 0
-    for section in results.suite.section:
-        if section.report == "failover":
-            check_tables(results, ChartTable(kind="impact", of=section.of))

@@ -3,21 +3,25 @@
 import io
 import re
 from dataclasses import replace
+from itertools import product
 
 import pytest
 from rich.console import Console
 
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.request_counts import (
+    Part,
+    anomalies_in_part,
+    counts_in_part,
+    outage_in_part,
+)
 from replication.report.documents.model import Heading, plain_text
 from replication.suite import pipeline
 from replication.suite.execute import SuiteProgress
-from replication.suite.report.charts import grid_columns, grid_rows
 from replication.suite.report.compose import compose
-from replication.suite.report.impact.observations import Side
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import read_results
-from tests.support.harness.impact_tables import WHOLE_RUN, WRITES, number, rows
 from tests.support.harness.own_setup import (
     plan_main_table,
     run_main_table,
@@ -66,8 +70,7 @@ def test_an_asynchronous_model_fails_over_and_loses_writes(tmp_path):
     lost = run.side.conflicts.lost_count
     assert metric_value(run.side, "elected") < fault_ns(cases["isolation.leader"])
     assert lost > 10
-    [isolated] = (row for row in rows(results, WHOLE_RUN) if row.fault.endswith(Side.MINORITY))
-    assert isolated.cells["lost writes"] == str(lost)
+    assert anomalies_in_part(run.side, "lost-writes", Part(is_isolated=True)) == lost
     assert len({fault_ns(case) for case in cases.values() if case.scenario}) == 1
 
 
@@ -75,18 +78,19 @@ def test_writes_that_need_a_killed_replica_fail_although_there_is_no_outage(tmp_
     text = "cluster.nodes = 4\nleaderless.dynamo = { w = 3, r = 1 }"
     results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader", "crash.leaderless"])
     raft, dynamo = (
-        number(row.cells["failed"]) / number(row.cells["total"]) for row in rows(results, WRITES)
+        1 - metric_value(results.series[case_id].runs[0].side, "fault-writes-acknowledged")
+        for case_id in ("crash.leader", "crash.leaderless")
     )
     assert dynamo > 0.5 > 10 * raft
 
 
 def test_neither_of_two_equal_regions_has_a_majority(tmp_path):
     results, _ = run_main_table(tmp_path, "failover", TWO_SITES, ["region"])
-    found = rows(results, WRITES)
-    sides = {row.fault.partition(", ")[2] for row in found}
-    assert (sides, len(found)) == ({Side.ISOLATED_HALF, Side.OTHER_HALF}, 4)
-    for row in found:
-        assert row.cells["failed"] == (row.cells["total"] if "Raft" in row.case else "0")
+    for family, is_isolated in product(("leader", "leaderless"), (True, False)):
+        [run] = results.series[f"region.{family}"].runs
+        writes = counts_in_part(run.side, "writes", Part(is_isolated=is_isolated))
+        assert writes.count > 0
+        assert writes.failed == (writes.count if family == "leader" else 0)
 
 
 def test_both_sides_lose_the_same_node_if_the_nodes_differ(tmp_path):
@@ -162,33 +166,17 @@ def test_an_isolated_follower_is_no_outage_for_the_other_clients_of_a_pool(tmp_p
         cluster.leader = "primary_backup"
         workload = { clients = 12, arrival = { kind = "closed", think = "150ms" } }"""
     results, _ = run_main_table(tmp_path, "failover", text, ["isolation.follower"])
-    [row] = (each for each in rows(results, WRITES) if each.fault.endswith(Side.MAJORITY))
-    assert (row.cells["failed"], row.cells["outage"]) == ("0", "none")
+    side, majority = results.series["isolation.follower"].runs[0].side, Part(is_isolated=False)
+    assert counts_in_part(side, "writes", majority).failed == 0
+    assert outage_in_part(side, "writes", majority) == 0
 
 
 def test_a_system_without_followers_has_no_roles(tmp_path):
     text = 'cluster.leader = "multi_leader"'
     results, _ = run_main_table(tmp_path, "failover", text, ["crash"])
-    assert {row.case for row in rows(results, WRITES)} == {"Multi-leader", "Dynamo"}
-
-
-def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_that_ran(tmp_path):
-    results, _ = plan_main_table(tmp_path, "quick", TWO_SITES)
-    figure = results.suite.figure
-    rows = grid_rows(figure, results)
-    assert [row.label for _, row in rows[:3]] == [
-        "All regions",
-        "From Paris",
-        "From Stockholm",
-    ]
-    assert all("mean" in row.metric for _, row in rows[:3])
-    assert {case.partition(".")[0] for written, _ in rows for case in written.of}.isdisjoint(
-        {"wan", "writers"}
-    )
-    assert [column.note for column in grid_columns(figure, results)] == [
-        "4 copies",
-        "4 copies",
-        "2 copies",
+    assert [k for k, each in results.series.items() if each.runs] == [
+        "crash.leader",
+        "crash.leaderless",
     ]
 
 
@@ -215,7 +203,7 @@ def test_the_setup_line_has_the_think_time_and_the_limit_of_semi_sync(tmp_path):
 SUITE = """
 suite = 1
 seeds = 1
-figure = { kind = "impact", of = ["mine"] }
+figure = { metric = "write-outage", of = ["mine"] }
 conclusion = [
   { text = "Of the setup.", when = ["mine.v.requested-writes > 0"] },
   { text = "Of the stress test.", when = ["stress.v.requested-writes > 0"] },

@@ -1,4 +1,4 @@
-"""Simulates the main table of a built-in suite, or some of its rows, for a user's setup file."""
+"""Simulates the single faults of a built-in suite, or some of them, for a user's setup file."""
 
 from dataclasses import replace
 
@@ -19,8 +19,8 @@ from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 
 
-def with_impact_figure(suite):
-    """Return the failover suite with an impact table of its single faults, as a user might write.
+def with_single_faults(suite):
+    """Return the failover suite with a figure of its single faults, as a user might write.
 
     Two more experiments isolate a node and the leader's region.
     """
@@ -41,7 +41,7 @@ def with_impact_figure(suite):
         experiments.append(pause.model_copy(update=changes))
     crashes = ["crash.leader", "crash.follower", "crash.leaderless"]
     selectors = [*crashes, "pause", "slow", "isolation", "region"]
-    figure = ChartTable(kind="impact", of=selectors)
+    figure = ChartTable(metric="write-outage", of=selectors)
     return suite.model_copy(update={"experiment": experiments, "figure": figure})
 
 
@@ -52,7 +52,9 @@ def plan_main_table(folder, name, text, seed=1, seeds=None):
     options = replace(options, seeds=seeds) if seeds else replace(options, seed=seed)
     request = make_request(options)
     suite = shipped_suite(name)
-    suite = suite if suite.figure else with_impact_figure(suite)
+    everything = ChartTable(metric="write-p50", of=[each.name for each in suite.experiment])
+    suite = suite.model_copy(update={"figure": everything})
+    suite = with_single_faults(suite) if name == "failover" else suite
     # Planning the other experiments would take seconds.
     named = cases_named_by(SectionTable(chart=[suite.figure]), suite)
     names = {case_id.partition(".")[0] for case_id in named}
@@ -84,14 +86,5 @@ def printed_table(chart, results, width=80):
     charts = draw_charts(chart, results, brief=True)
     assert all(len(lay_out(each.data, width)) == 1 for each in charts)
     lines = blocks_to_text(charts, width).splitlines()
-    assert max(map(cell_len, lines)) <= width
-    return lines
-
-
-def printed_page(results, width=80):
-    """Return the lines of the main tables in a terminal, of which none is split."""
-    tables = draw_charts(results.suite.figure, results)
-    assert all(len(lay_out(table, width)) == 1 for table in tables)
-    lines = blocks_to_text(tables, width).splitlines()
     assert max(map(cell_len, lines)) <= width
     return lines

@@ -7,7 +7,6 @@ As a script, it lists the runs that would not exit 0 with some seeds:
 
 import sys
 
-from replication import api
 from replication.backends.registry import load_backend
 from replication.batch import sweeps
 from replication.checker.findings import Verdict
@@ -15,6 +14,7 @@ from replication.plan.files import read_toml
 from replication.plan.load import list_scenarios
 from replication.protocol import Family
 from replication.report.labels.verdicts import conclusion
+from tests.support.shortcuts import simulate_each
 
 BOTH = tuple(Family)
 # Collection needs these names, so the files are read without being validated.
@@ -49,7 +49,7 @@ def simulate(name, overrides=(), seeds=None, *, control=False):
     chosen = sweeps.plan_runs("simulate", BOTH, variants, seeds)
     if control:
         chosen += sweeps.plan_control_runs(chosen)
-    return api.simulate_each(chosen, runs=None, workers=1)
+    return simulate_each(chosen, runs=None, workers=1)
 
 
 def main(seeds, names):

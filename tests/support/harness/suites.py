@@ -6,9 +6,8 @@ from functools import cache
 from replication.plan.load import find_suite
 from replication.suite.definition.load import load_suite
 from replication.suite.execute import Execution
-from replication.suite.planner.cases import NEEDLESS
+from replication.suite.planner.cases import REPEATS
 from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.report.charts import plan_grid
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
@@ -41,7 +40,7 @@ def plan_suite(suite, overrides=(), **systems):
 
 def needed(cases):
     """Return the cases without those that have nothing to show for their setup."""
-    return [case for case in cases if case.unavailable not in NEEDLESS]
+    return [case for case in cases if case.unavailable != REPEATS]
 
 
 def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **systems):
@@ -58,12 +57,3 @@ def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **syste
         execution.run(1, lambda progress: None)
     assert execution.errors == []
     return results
-
-
-def grid_texts(results):
-    """Return the texts of the main grid's cells, by their group, their row and their column."""
-    grid, texts = plan_grid(results.suite.figure, results), {}
-    for row, cells in grid.rows:
-        own = zip(grid.columns, cells, strict=True)
-        texts.setdefault(row.group, {})[row.label] = {c.title: cell.value.text for c, cell in own}
-    return texts

@@ -17,6 +17,7 @@ from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.histories import FAIL, MS, OK, UNKNOWN, Script
+from tests.support.shortcuts import simulate_each
 
 RATES = {"leader-crash": 150, "leader-pause": 150, "wan-leader-crash": 100}
 OUTAGE = "[{system} was unavailable for writes for {write-outage}]."
@@ -138,7 +139,7 @@ def test_the_outage_agrees_with_the_failover_timeline(name, factor):
         )
         for seed in range(1, 6)
     ]
-    for run in api.simulate_each(wanted, runs=None, workers=1):
+    for run in simulate_each(wanted, runs=None, workers=1):
         assert_outage_matches_the_timeline(run.sides["leader"])
         if dynamo := run.sides.get("leaderless"):
             assert metric_value(dynamo, "write-outage") == 0, run.seed

@@ -11,6 +11,7 @@ from replication.report.documents.denominators import describe_denominator
 from replication.report.pages.summary import main_table
 from tests.support import reports
 from tests.support.histories import FAIL, OK, Script
+from tests.support.shortcuts import simulate_each
 
 SIDES = [["n1", "n2", "c1"], ["n3", "n4", "n5", "c3"]]
 REGION_OUTAGE = """
@@ -91,7 +92,7 @@ def test_before_and_after_contain_no_other_fault():
 def test_an_isolated_region_reaches_the_tables(tmp_path):
     path = tmp_path / "region.toml"
     path.write_text(REGION_OUTAGE)
-    [run] = api.simulate_each([PlannedRun(api.load_scenario(path))], runs=None, workers=1)
+    [run] = simulate_each([PlannedRun(api.load_scenario(path))], runs=None, workers=1)
     shown = reports.figures_of(main_table([run]))
     outcomes = "writes failed", "writes answered only after the fault"
     (failed, total), (late, _) = (
@@ -106,7 +107,7 @@ def test_an_isolated_region_reaches_the_tables(tmp_path):
 @pytest.mark.long
 def test_conflicts_come_from_the_partition_when_clients_read_before_they_write():
     scenario = api.load_scenario("split-writers", ["rate=60/s"], ["leaderless"])
-    [run] = api.simulate_each([PlannedRun(scenario, 1, ["leaderless"])], runs=None, workers=1)
+    [run] = simulate_each([PlannedRun(scenario, 1, ["leaderless"])], runs=None, workers=1)
     side = run.sides["leaderless"]
     assert (
         metric_value(side, "fault-conflicts") > 10 > 3 >= metric_value(side, "baseline-conflicts")

@@ -1,1 +1,0 @@
-"""A chart of the kind "impact", which lists each run under its fault. Begin with ``tables``."""

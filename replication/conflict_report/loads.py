@@ -54,11 +54,13 @@ class Stress:
     fault_start_ns: int = 0
 
 
-def hot_keys(setups: list[Setup], updates: int = UPDATES) -> Stress:
+def hot_keys(
+    setups: list[Setup], updates: int = UPDATES, rate_per_s: float = _UPDATES_PER_S
+) -> Stress:
     round_trip_ns = max(map(_round_trip_ns, setups))
     think_ns = max(_THINK_NS_MIN, ROUND_TRIPS_PER_OPERATION_MAX * round_trip_ns)
     think_ns = think_ns // MILLISECOND_NS * MILLISECOND_NS
-    rate_per_s, duration_ns = rate_and_duration(setups, updates)
+    rate_per_s, duration_ns = rate_and_duration(setups, updates, rate_per_s)
     keys = round(rate_per_s * (think_ns + round_trip_ns) / SECOND_NS / _BUSY_FRACTION)
     return Stress(rate_per_s, duration_ns, max(keys, 1), think_ns)
 
@@ -76,11 +78,13 @@ def partition(setups: list[Setup], target: Target, *, has_updates: bool) -> Stre
     return Stress(rate_per_s, duration_ns, nominal.keys, fault_start_ns=start_ns)
 
 
-def rate_and_duration(setups: list[Setup], updates: int) -> tuple[float, int]:
+def rate_and_duration(
+    setups: list[Setup], updates: int, rate_per_s: float = _UPDATES_PER_S
+) -> tuple[float, int]:
     """Return the rate of a stress test, and the time in which it has that many updates."""
     if any(setup.backend.hosted for setup in setups):
         return _LIBRARY_UPDATES_PER_S, _LIBRARY_NS_MAX
-    return _UPDATES_PER_S, round_up(updates * SECOND_NS / _UPDATES_PER_S)
+    return rate_per_s, round_up(updates * SECOND_NS / rate_per_s)
 
 
 def _round_trip_ns(setup: Setup) -> int:

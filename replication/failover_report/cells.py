@@ -306,7 +306,8 @@ def _topic_of(limit: Limit, outcome: Outcome) -> str:
         return f"{LATENCY} {limit.name}"
     # An update that was given up has not failed, but it is not acknowledged either.
     counts_failures = kind == "reads" or GIVEN_UP not in outcome.anomalies
-    if limit.name == f"{kind}-acknowledged" and counts_failures and len(outcome.steady_runs) == 1:
+    has_line = counts_failures and outcome.failed_fraction(kind) and len(outcome.steady_runs) == 1
+    if limit.name == f"{kind}-acknowledged" and has_line:
         return kind
     return anomaly_of(limit)
 

@@ -19,6 +19,7 @@ from replication.plan.resolution.model_settings import subtable
 from replication.plan.scenario import Scenario
 from replication.plan.units import rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload
+from replication.setup_report import topology
 from replication.setup_report.certainty import (
     worst_judgements,
 )
@@ -96,7 +97,7 @@ class FaultExperiment(Experiment):
             return 1
         if self.setup.backend.engine:  # a database is too slow to repeat
             return 1
-        has_regions = len({*self.setup.plan.member_placement.regions.values()}) > 1
+        has_regions = topology.has_regions(self.setup.plan)
         if real or (self.has_longest_timeouts and not has_regions):
             return 2
         is_near = has_regions and self._could_miss_after_split_vote()

@@ -76,9 +76,9 @@ class Topic(StrEnum):
     SEVEN_NODES = "scaling-7"
 
 
-_LOAD = {
-    "workload.arrival.rate": "90/s"
-}  # at which two slow cores can measure three clusters at once
+# At this rate, two slow cores can measure three clusters at once. An update is two requests.
+_RATE_PER_S = 90
+_LOAD = {"workload.arrival.rate": f"{_RATE_PER_S}/s"}
 _REGIONS = 'cluster.regions=["us-east","us-west","eu-west"]'
 # For a percentage or a percentile of the writes, and for a figure that is neither.
 _WRITES = SampleSize(REQUESTS_OF_KIND, REQUESTS_OF_KIND, reads=0, isolated=0)
@@ -196,7 +196,11 @@ class _Planner:
         case.topic = label
         experiment = Experiment(case, setup, target, *chosen_seeds(self.options))
         if topic is Topic.CRASH:  # only its row shows the interruption
-            experiment = fault_experiment(case, setup, target, self.options, reduced_setup(setup))
+            sampling = fault_experiment(case, setup, target, self.options, reduced_setup(setup))
+            # Only the longest outage is shown, which the first seed has if it sets the timeouts.
+            if sampling.has_longest_timeouts and not topology.has_regions(setup.plan):
+                sampling = replace(sampling, seeds=experiment.usual_seeds(real=False))
+            experiment = sampling
         yield replace(experiment, sample_size=sample_size)
 
     def _clock(self, setup: Setup) -> Experiment:
@@ -220,7 +224,8 @@ class _Planner:
         for own in (each for each in self._writers if _identity(each) == _identity(setup)):
             ways = ways_of(own, retries_of(own, self._writers)) if own.has_updates else {}
             if Way(method) in ways:
-                stress = loads.hot_keys(self._writers, ceil(with_margin(REQUESTS_OF_KIND)))
+                updates = ceil(with_margin(REQUESTS_OF_KIND))
+                stress = loads.hot_keys(self._writers, updates, _RATE_PER_S / 2)
                 found = writing_experiment(
                     own, Way(method), ways[Way(method)], Load.HOT_KEYS, stress
                 )
@@ -246,7 +251,7 @@ def _with_remote_clients(setup: Setup) -> tuple[Setup, str]:
 
     A setup in one region gets three, with the leader in the best of them if it can be placed.
     """
-    if len({*setup.plan.member_placement.regions.values()}) < 2:
+    if not topology.has_regions(setup.plan):
         setup = changed(setup, [_REGIONS])
         if setup.family is Family.LEADER and (leader := topology.default_leader(setup.plan)):
             setup = changed(setup, [f"leader.{setup.backend.name}.priority={leader}"])

@@ -200,7 +200,7 @@ class OverviewPage(Page):
     def _describe_loads(self) -> Iterator[str]:
         yield (
             "A latency and the writes that keep failing are those of the steady state, after any "
-            "failover. The outage is the longest of its runs, one of which has the longest "
+            "failover. The outage is the longest of its runs, of which the first has the longest "
             "election timeouts. Stale reads are those of the whole run, on both sides of the "
             "partition."
         )

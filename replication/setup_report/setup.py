@@ -50,7 +50,7 @@ from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.setup_report.limits import select_limits
 from replication.setup_report.records import Column, Limit
-from replication.setup_report.topology import default_leader
+from replication.setup_report.topology import default_leader, has_regions
 from replication.wording.phrases import join_names, pluralize
 
 BASE = "single-fault:leader-crash"
@@ -505,7 +505,7 @@ def describe_column(
         has_health_checks=has_health_checks(setup),
         designs=promises.designs,
         is_linearizable=guarantees.one_order and guarantees.durable and guarantees.fresh,
-        has_regions=len({*plan.member_placement.regions.values()}) > 1,
+        has_regions=has_regions(plan),
     )
 
 

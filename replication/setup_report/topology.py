@@ -12,6 +12,10 @@ from replication.protocol import MILLISECOND_NS, Family, NodeId
 ROUND_TRIP_DIFFERENCE_NS_MAX = 5 * MILLISECOND_NS
 
 
+def has_regions(plan: Plan) -> bool:
+    return len({*plan.member_placement.regions.values()}) > 1
+
+
 def are_nodes_alike(plan: Plan) -> bool:
     """Return whether all nodes have about as many clients, and the same distances to the others."""
     return _has_even_clients(plan) and _has_even_distances(plan)
@@ -222,12 +226,12 @@ def place_with_clients(plan: Plan) -> str:
     """
     homes = {client.home for client in plan.clients}
     place_of = plan.member_placement.outermost
-    has_regions = len({*place_of.values()}) > 1
-    if not has_regions:
+    has_places = len({*place_of.values()}) > 1
+    if not has_places:
         place_of = {node: node for node in plan.nodes}
     with_clients = {place_of[node] for node in plan.nodes if node in homes}
     has_clients_everywhere = with_clients == {*place_of.values()}
-    if has_clients_everywhere and not has_regions:
+    if has_clients_everywhere and not has_places:
         return ""
     leader = first_leader(plan)
     if has_clients_everywhere and not leader:

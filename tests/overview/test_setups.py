@@ -48,7 +48,7 @@ def execute(page_type, options, report, experiments):
 @pytest.mark.long
 @pytest.mark.parametrize(("topic", "label"), [("crash", "Node crashes"), ("pause", "Node hangs")])
 def test_a_figure_is_that_of_the_failover_report(tmp_path, topic, label):
-    choices = {"sides": RAFT, "seed": 7, "overrides": [*RATE, "workload.route=plain"]}
+    choices = {"sides": RAFT, "seeds": range(7, 8), "overrides": [*RATE, "workload.route=plain"]}
     quick = simulate(tmp_path, only=[topic], **choices)
     [size] = (e.sample_size for e in plan(tmp_path, **choices)[2] if e.case.id == f"{topic}.leader")
     options, report, experiments = failover_page.plan(tmp_path, **choices)
@@ -185,8 +185,7 @@ def test_two_slow_cores_measure_three_clusters_at_a_time(tmp_path, monkeypatch):
     ]
     runs.sort(key=lambda run: run.turn)
     rounds = plan_rounds(runs, {}, Resources(2 * UTILISATION_MAX, 4096))
-    # Eight topics precede the second seed of the crash, and the updates.
-    assert [len(each.runs) for each in rounds[:8]] == [3] * 8
+    assert [len(each.runs) for each in rounds] == [3] * 10 + [2]
 
 
 @pytest.mark.parametrize(

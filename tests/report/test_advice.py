@@ -2,7 +2,8 @@
 
 ``sections/test_capacity.py`` tests the objective that a capacity suggests, and
 ``tests/cli/test_refusals.py`` the commands of a model's refusal. ``tests/batch/test_measure.py``
-tests ``--serial``, and ``tests/addons/engines/disk/test_nodes.py`` the observed power loss.
+tests ``--serial``, ``tests/runner/test_generator_limit.py`` a lower rate for the load generator,
+and ``tests/addons/engines/disk/test_nodes.py`` the observed power loss.
 """
 
 import re
@@ -276,6 +277,16 @@ def test_following_the_advice_has_the_promised_outcome(advice):
     output, run = simulate([*advice.settings, *change])
     assert not re.search(advice.phrase, " ".join(output.split())), output
     assert advice.is_fulfilled(run), output
+
+
+@pytest.mark.parametrize("change", ["rate=4/s", "run.operation_timeout=200ms"])
+def test_the_advice_at_the_limit_of_clients_ends_their_waits(change, monkeypatch):
+    monkeypatch.setattr("replication.runner.load.CLIENTS_MAX", 12)
+    pause = 'fault=[{ kind = "pause", target = "all", at = "500ms", for = "1s" }]'
+    settings = [pause, "workload.initial_clients=3", "run.operation_timeout=2s"]
+    output, _ = simulate(settings)
+    assert "could be added: lower the rate or the timeout" in " ".join(output.split())
+    assert only_side(simulate([*settings, change])[1]).driver.queued == 0
 
 
 @pytest.mark.parametrize(

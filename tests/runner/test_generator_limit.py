@@ -14,6 +14,7 @@ from replication.client.session import Session
 from replication.history import DriverReport, OperationKind, Outcome, Phase
 from replication.plan.model import Expectation, PlannedClient, PlannedOperation, Route
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
+from replication.report.notes.caveats import _driver_notes
 from replication.runner.load import LoadDriver, LoadWindow
 from replication.runner.schedule import CATCH_UP_NS, LAG_NS_MAX
 from replication.v1 import storage_pb2
@@ -116,6 +117,16 @@ def test_the_result_names_the_generator_and_its_rate_and_blames_no_system():
     assert (run.verdict, run.expectations[0].verdict) == (Verdict.UNKNOWN, Verdict.UNKNOWN)
     assert "The load generator was the limit: it could only offer Raft 12,345/s" in run.answer
     assert "80" not in run.answer
+
+
+@pytest.mark.parametrize(("factor", "is_advised"), [(2, True), (0.8, False)])
+def test_the_advice_to_lower_the_rate_ends_below_the_rate_that_it_names(factor, is_advised):
+    _, report = drive(int(factor * LIMIT_PER_S))
+    script = Script(load_ms=SECONDS * 1_000, driver=report)
+    script.write("c1", "k", 0, 1)
+    notes = " ".join(note.text for note in _driver_notes(analyse(script.history)))
+    assert ("Lower the rate" in notes) == is_advised
+    assert (report.sent < report.planned) == is_advised
 
 
 def test_a_backlog_from_the_warm_up_does_not_raise_the_throughput_above_the_offered_rate():

@@ -50,7 +50,7 @@ def _linearizable(result: Result) -> Figure:
 
 WRITE = Row("write-p50", Topic.STEADY, lambda r: r.median("writes"), "Median write in one region")
 FAR = replace(WRITE, topic=Topic.FAR, label="in a region far from the leader", is_part=True)
-CRASH = Row("write-outage", Topic.CRASH, Result.write_outage, "Node crashes: write outage")
+CRASH = Row("write-outage", Topic.CRASH, Result.write_outage, "Node crashes: longest write outage")
 SLOW = Row("write-p90", Topic.SLOW, Result.write_p90, "Node's network is slow: write p90")
 HANG = Row(
     "failed-writes-share", Topic.HANG, Result.failing_writes, "Node hangs: writes that keep failing"

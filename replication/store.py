@@ -53,10 +53,16 @@ from collections.abc import Coroutine, Mapping
 from typing import Any, Generic, Self, TypeAlias, TypeVar, Unpack, cast
 from weakref import WeakKeyDictionary
 
-from replication.client.channels import AsyncChannels, Channels, is_main_thread, process_identity
-from replication.client.contexts import Contexts
-from replication.client.driver import Admission, Driver, Rpc, Steps
-from replication.client.operations import (
+from replication.errors import ConfigError, Conflict, OperationError, Siblings
+from replication.running.client.channels import (
+    AsyncChannels,
+    Channels,
+    is_main_thread,
+    process_identity,
+)
+from replication.running.client.contexts import Contexts
+from replication.running.client.driver import Admission, Driver, Rpc, Steps
+from replication.running.client.operations import (
     Consistency,
     Operations,
     Options,
@@ -65,10 +71,15 @@ from replication.client.operations import (
     WriteOptions,
     timeout_problem,
 )
-from replication.client.permits import TaskPermits, ThreadPermits, seconds_until
-from replication.client.results import ReadResult, WriteResult
-from replication.client.targets import Target, Tls, load_credentials, parse_contacts, parse_token
-from replication.errors import ConfigError, Conflict, OperationError, Siblings
+from replication.running.client.permits import TaskPermits, ThreadPermits, seconds_until
+from replication.running.client.results import ReadResult, WriteResult
+from replication.running.client.targets import (
+    Target,
+    Tls,
+    load_credentials,
+    parse_contacts,
+    parse_token,
+)
 from replication.v1.storage_pb2 import UPDATE_ADD, UPDATE_REMOVE
 
 __all__ = [

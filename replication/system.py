@@ -1,9 +1,9 @@
 """The interface between a cluster under test and the runner of a plan.
 
-A :class:`System` is a cluster as ``replication.runner`` sees it. It may consist of node
-processes (``replication.cluster``), of the same cores in virtual time (``replication.simulation``),
-or of a real database (``replication.addons.engines``). The runner decides what happens and when; a
-system does it and reports what it saw.
+A :class:`System` is a cluster as ``replication.running.runner`` sees it. It may consist of node
+processes (``replication.running.cluster``), of the same cores in virtual time
+(``replication.running.simulation``), or of a real database (``replication.addons.engines``). The
+runner decides what happens and when; a system does it and reports what it saw.
 
 A system has four duties:
 
@@ -25,7 +25,6 @@ from pathlib import Path
 from random import Random
 from typing import Protocol, TypeAlias, runtime_checkable
 
-from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import NodeFailed as NodeFailed
 from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
@@ -36,6 +35,7 @@ from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.triggers import Trigger
 from replication.protocol import Family, NodeId
+from replication.running.client.attempts import Attempt, AttemptSink
 from replication.v1 import control_pb2, event_pb2
 
 Link: TypeAlias = tuple[str, str]  # source and destination, nodes or clients

@@ -238,7 +238,7 @@ class Etcd(Engine):
     ) -> Any:
         import grpc
 
-        from replication.client.grpc_calls import await_response
+        from replication.running.client.grpc_calls import await_response
 
         call = self._channels[host.node].unary_unary(
             f"/etcdserverpb.{method}",

@@ -20,11 +20,11 @@ from replication.backends.registry import (
     load_backend,
     model_of,
 )
-from replication.batch.options import RunOptions
 from replication.cli.options import TEXT
 from replication.cli.printing import echo
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError, UnknownName
+from replication.experiments.batch.options import RunOptions
 from replication.plan.load import find_suite, shipped_files, split_variant
 from replication.protocol import Backend, Family
 from replication.util.portability import is_linux

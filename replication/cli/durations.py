@@ -16,7 +16,7 @@ _ANALYSED_OPERATION_S, _REPLAYED_OPERATION_S = 0.0002, 0.0005
 def announce_duration(seconds: float, condition: str = "") -> None:
     """Print the estimate on standard error, unless it is short. ``condition`` ends the sentence."""
     if seconds >= ANNOUNCED_S_MIN:
-        from replication.batch.estimate import format_estimate  # it is slow to import
+        from replication.experiments.batch.estimate import format_estimate  # it is slow to import
 
         echo(f"This takes about {format_estimate(seconds)}{condition}.", err=True)
 

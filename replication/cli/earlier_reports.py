@@ -12,9 +12,9 @@ from replication.cli.options import CSV, JSON, TEXT
 from replication.cli.printing import echo
 from replication.cli.stored_runs import analyse_runs, explain_unknown_counts
 from replication.errors import ConfigError
+from replication.experiments.suite.stored_report import StoredReport
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage.run_directory import PAGE, SUITE_FILE, find_run
-from replication.suite.stored_report import StoredReport
 from replication.util.portability import shell_join
 from replication.wording.phrases import pluralize
 

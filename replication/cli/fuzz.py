@@ -13,7 +13,6 @@ import click
 from rich.cells import cell_len
 from rich.console import Console
 
-from replication.batch.runs import format_reproduce_command
 from replication.cli.arguments import (
     CommandOptions,
     refuse_databases,
@@ -35,6 +34,7 @@ from replication.cli.options import (
     workers_option,
 )
 from replication.errors import ConfigError
+from replication.experiments.batch.runs import format_reproduce_command
 from replication.protocol import Family
 from replication.report.documents.cells import align_left, align_right
 from replication.util.ownership import write_new_file
@@ -42,9 +42,9 @@ from replication.util.portability import shell_join
 from replication.wording.phrases import join_names, pluralize
 
 if TYPE_CHECKING:
-    from replication.fuzz.campaign import Campaign
-    from replication.fuzz.coverage import CoverageTopic
-    from replication.fuzz.seeds import SeedResult
+    from replication.experiments.fuzz.campaign import Campaign
+    from replication.experiments.fuzz.coverage import CoverageTopic
+    from replication.experiments.fuzz.seeds import SeedResult
     from replication.plan.scenario import Scenario
 
 COVERAGE_TOPICS: "Sequence[CoverageTopic]" = ("faults", "pairs", "states")
@@ -261,8 +261,8 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
     $ replication fuzz flaky-network --seeds 42 --side leader --shrink
     $ replication fuzz storm --seeds 1-300 --vary 1000000 --workers tcp://host:8786
     """
-    from replication.fuzz.campaign import Campaign
-    from replication.fuzz.expectations import unevaluated_places
+    from replication.experiments.fuzz.campaign import Campaign
+    from replication.experiments.fuzz.expectations import unevaluated_places
 
     options = CommandOptions(command="fuzz", **parameters)
     options = resolve_arguments(options, named_only=True, one_per_side=True)
@@ -299,7 +299,10 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
 
 def _load_scenario(options: CommandOptions) -> "Scenario":
     from replication import api
-    from replication.fuzz.profiles import require_undrawn_settings, without_overridden_keys
+    from replication.experiments.fuzz.profiles import (
+        require_undrawn_settings,
+        without_overridden_keys,
+    )
     from replication.plan.load import overrides_any
 
     overrides = [*options.overrides]
@@ -320,11 +323,11 @@ def _load_scenario(options: CommandOptions) -> "Scenario":
 
 def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: CommandOptions) -> bool:
     """Run the remaining seeds of a campaign; return whether it was interrupted."""
-    from replication.batch.digests import backend_digests, code_digests
-    from replication.batch.workers import open_workers
-    from replication.fuzz.campaign import open_journal
-    from replication.fuzz.expectations import tables_for_every_seed
-    from replication.fuzz.seeds import plan_for_seed, run_seeds
+    from replication.experiments.batch.digests import backend_digests, code_digests
+    from replication.experiments.batch.workers import open_workers
+    from replication.experiments.fuzz.campaign import open_journal
+    from replication.experiments.fuzz.expectations import tables_for_every_seed
+    from replication.experiments.fuzz.seeds import plan_for_seed, run_seeds
 
     raw, name = scenario.plan.scenario, campaign.name
     expect = tables_for_every_seed(scenario.plan)
@@ -371,8 +374,8 @@ def _journal_path(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> P
 
 
 def _failure_timeline(result: "SeedResult", scenario: "Scenario") -> tuple[str, ...]:
-    from replication.fuzz.seeds import simulate_seed
-    from replication.fuzz.timeline import format_timeline
+    from replication.experiments.fuzz.seeds import simulate_seed
+    from replication.experiments.fuzz.timeline import format_timeline
 
     simulated = simulate_seed(scenario.plan.scenario, scenario.name, result.seed, result.family)
     return tuple(format_timeline(simulated.history, result.failure))
@@ -385,8 +388,8 @@ def _shrink_distinct_failures(
 
     Stores the file's path in the failure's report. Returns True if the user interrupted.
     """
-    from replication.fuzz.expectations import tables_for_every_seed
-    from replication.fuzz.shrinking import shrink_seed
+    from replication.experiments.fuzz.expectations import tables_for_every_seed
+    from replication.experiments.fuzz.shrinking import shrink_seed
 
     seen: set[tuple[Family, str]] = set()
     for failure in failures:

@@ -9,14 +9,14 @@ from rich.console import Console
 from rich.live import Live
 
 from replication.backends.registry import load_backend
-from replication.batch.runs import PlannedRun
+from replication.experiments.batch.runs import PlannedRun
 from replication.history.load_steps import LoadStep
 from replication.protocol import Family
 from replication.report.documents.cells import align_left
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.terminal import render_lines
 from replication.report.sections.capacity import describe_step
-from replication.runner.execute import Progress, ProgressCallback, Stage
+from replication.running.runner.execute import Progress, ProgressCallback, Stage
 
 _REDRAW_INTERVAL_S = 0.25
 _STEPS_SHOWN = 4  # on a line of 80 columns

@@ -5,10 +5,10 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from replication.batch.options import CONFLICTS
 from replication.cli.arguments import CommandOptions
 from replication.cli.options import TEXT
 from replication.errors import ConfigError, UnknownName
+from replication.experiments.batch.options import CONFLICTS
 from replication.plan.setup_tables import split_sources
 from replication.plan.validation.model_limits import NotModelled, OnlySimulated
 from replication.util.portability import shell_join
@@ -34,9 +34,9 @@ def offering_alternatives(options: CommandOptions) -> Iterator[None]:
 
 def alternative_lines(options: CommandOptions, refusing: Collection[str] = ()) -> list[str]:
     """Return a label and a command for each model that refuses a run, or is among ``refusing``."""
-    from replication.batch.without_models import find_alternatives
-    from replication.conflict_report.cases import locate_conflicts
-    from replication.setup_report.setup import locate_setup
+    from replication.experiments.batch.without_models import find_alternatives
+    from replication.experiments.built_in.conflicts.cases import locate_conflicts
+    from replication.experiments.built_in.shared.setup import locate_setup
 
     if options.resume:
         return []

@@ -188,15 +188,15 @@ def _report_side_by_side(
 
 def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full: bool) -> NoReturn:
     """Print a suite's results again and exit. A suite that was killed gets its report first."""
-    from replication.batch.report_folder import locked
     from replication.cli.earlier_reports import print_earlier_report
     from replication.cli.setup_report import print_stored_report
     from replication.cli.stored_runs import analyse_runs
     from replication.cli.suites import print_stored_results
+    from replication.experiments.batch.report_folder import locked
+    from replication.experiments.suite.folder import write_reports
+    from replication.experiments.suite.results import read_results
+    from replication.experiments.suite.stored_report import StoredReport
     from replication.report.storage.run_directory import PAGE, RUNS
-    from replication.suite.folder import write_reports
-    from replication.suite.results import read_results
-    from replication.suite.stored_report import StoredReport
 
     if svg is not None:
         raise click.UsageError(f"--svg needs a single run, such as one in {folder / RUNS}")

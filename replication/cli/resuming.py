@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from replication.batch.digests import HASH_SEED, digest_with_software
 from replication.cli.printing import echo
 from replication.errors import ConfigError, ReplicationError
+from replication.experiments.batch.digests import HASH_SEED, digest_with_software
 
 
 @contextmanager

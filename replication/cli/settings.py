@@ -8,6 +8,7 @@ from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.cli.options import format_option
 from replication.cli.printing import echo, echo_data
 from replication.errors import UnknownName
+from replication.experiments.suite.definition.language import TOPICS, suite_reference_tables
 from replication.plan.load import KEYS_MARKER, scenarios_page
 from replication.plan.metrics import METRICS
 from replication.plan.metrics.reference import describe_metrics
@@ -26,7 +27,6 @@ from replication.plan.schema.reference import (
 from replication.plan.units import toml_value
 from replication.plan.validation.model_limits import PRODUCT_SPECIFIC, Circumstance, describe_facts
 from replication.protocol import Backend, Family
-from replication.suite.definition.language import TOPICS, suite_reference_tables
 from replication.util.portability import shell_join
 from replication.wording.phrases import join_names
 from replication.wording.prose import terminal_width, wrap_prose

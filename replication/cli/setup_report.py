@@ -13,9 +13,6 @@ from typing import NoReturn
 from rich.console import Console
 
 from replication.backends.registry import load_addon
-from replication.batch.estimate import format_estimate
-from replication.batch.options import RunOptions
-from replication.batch.report_folder import locked
 from replication.cli import suites
 from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
@@ -26,20 +23,23 @@ from replication.cli.progress import StatusArea, cluster_lines
 from replication.cli.resuming import is_resumable, naming_directory, with_current_hash_seed
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
+from replication.experiments.batch.estimate import format_estimate
+from replication.experiments.batch.options import RunOptions
+from replication.experiments.batch.report_folder import locked
+from replication.experiments.built_in.first_pages import PAGES, page_of
+from replication.experiments.built_in.shared import outputs, storage
+from replication.experiments.built_in.shared.execute import Status
+from replication.experiments.built_in.shared.setup import chosen_systems
+from replication.experiments.suite import pipeline
+from replication.experiments.suite.report.compose import compose
+from replication.experiments.suite.report.terminal import AnswerPrinter
+from replication.experiments.suite.setup_report import SetupReport
 from replication.history.files import has_history, read_history
 from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import Block, Command, Paragraph, Span
 from replication.report.documents.terminal import print_blocks
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage.run_directory import PAGE, RUNS, find_run, read_findings
-from replication.setup_report import outputs, storage
-from replication.setup_report.execute import Status
-from replication.setup_report.setup import chosen_systems
-from replication.suite import pipeline
-from replication.suite.first_pages import PAGES, page_of
-from replication.suite.report.compose import compose
-from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.setup_report import SetupReport
 
 _PIPE_INTERVAL_S = 15
 

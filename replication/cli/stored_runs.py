@@ -21,7 +21,7 @@ from replication.report.storage.run_directory import (
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
-    from replication.suite.stored_report import StoredReport
+    from replication.experiments.suite.stored_report import StoredReport
 
 
 def read_comparable_runs(
@@ -76,7 +76,7 @@ def _analyse_again(folder: Path, run: RunFindings) -> RunFindings:
 
 def analyse_runs(report: "StoredReport") -> None:
     """Replace the findings of each run of a report that has a history."""
-    from replication.batch.report_folder import locked, replace_findings
+    from replication.experiments.batch.report_folder import locked, replace_findings
 
     runs = report.run_families()
     with_history = [run for run, family in runs.items() if has_history(run / family)]

@@ -10,13 +10,13 @@ from rich.console import Console
 
 from replication.cli.printing import escape_lines
 from replication.cli.progress import StatusArea, cluster_lines
+from replication.experiments.suite.execute import SuiteProgress
+from replication.experiments.suite.report.terminal import AnswerPrinter
+from replication.experiments.suite.results import Results
 from replication.report.charts.grid import PENDING_CELL
 from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.model import Line, Span, Table, plain_text
 from replication.report.documents.terminal import WIDTH_MAX
-from replication.suite.execute import SuiteProgress
-from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.results import Results
 
 _LOG_LINES = 3
 _STATUS_LINES = 5  # below a table: the status, three clusters and the cursor

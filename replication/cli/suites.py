@@ -17,10 +17,6 @@ from rich.console import Console
 
 from replication.analysis.withheld import NOT_MODELLED
 from replication.backends.registry import load_addon
-from replication.batch.dask_cluster import dask_client
-from replication.batch.digests import changed_inputs
-from replication.batch.options import FAILOVER
-from replication.batch.runs import split_values
 from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
 from replication.cli.exit_codes import exit_code
@@ -31,6 +27,27 @@ from replication.cli.refusals import alternative_lines
 from replication.cli.resuming import is_resumable, naming_directory, with_current_hash_seed
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
+from replication.experiments.batch.dask_cluster import dask_client
+from replication.experiments.batch.digests import changed_inputs
+from replication.experiments.batch.options import FAILOVER
+from replication.experiments.batch.runs import split_values
+from replication.experiments.suite.definition.schema import SEEDS_MAX, SIDES, Suite
+from replication.experiments.suite.pipeline import (
+    execute_suite,
+    make_request,
+    metric_rows,
+    start_suite,
+)
+from replication.experiments.suite.planner.cases import REPEATS, Case, refusing_models
+from replication.experiments.suite.planner.resume_inputs import digest_inputs
+from replication.experiments.suite.planner.suite_plan import plan_cases
+from replication.experiments.suite.report.compose import compose
+from replication.experiments.suite.report.notes import suite_notes
+from replication.experiments.suite.report.setup_text import setup_paragraphs
+from replication.experiments.suite.report.terminal import AnswerPrinter
+from replication.experiments.suite.results import Results, read_results
+from replication.experiments.suite.scope import Scope
+from replication.experiments.suite.user_setup.request import NODES, Request
 from replication.plan.units import parse_rate, rate_text
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.markdown import compose_markdown
@@ -38,18 +55,6 @@ from replication.report.documents.model import plain_text
 from replication.report.notes.collect import printable_text
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
-from replication.suite.definition.schema import SEEDS_MAX, SIDES, Suite
-from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
-from replication.suite.planner.cases import REPEATS, Case, refusing_models
-from replication.suite.planner.resume_inputs import digest_inputs
-from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.report.compose import compose
-from replication.suite.report.notes import suite_notes
-from replication.suite.report.setup_text import setup_paragraphs
-from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.results import Results, read_results
-from replication.suite.scope import Scope
-from replication.suite.user_setup.request import NODES, Request
 from replication.wording.phrases import join_names, pluralize
 
 

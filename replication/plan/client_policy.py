@@ -1,7 +1,7 @@
 """Describes the client behaviour that can differ between the two clusters of a comparison.
 
 Timeouts, failover to another node and read retries are the same for both clusters
-(``replication.client.retries``), so they are not described.
+(``replication.running.client.retries``), so they are not described.
 """
 
 from collections.abc import Mapping

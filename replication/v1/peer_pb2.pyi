@@ -32,7 +32,7 @@ class Hello(_message.Message):
     PROOF_FIELD_NUMBER: _builtins.int
     sender: _builtins.str
     proof: _builtins.bytes
-    """that the sender knows the cluster secret (replication/host/authentication.py)"""
+    """that the sender knows the cluster secret (replication/running/host/authentication.py)"""
     def __init__(
         self,
         *,

@@ -22,8 +22,8 @@ from replication.protocol import Family
 from replication.report.labels.wrong_data import WRONG_DATA
 from replication.report.sections.checks import verdict_tables
 from replication.report.storage.run_file import make_header
-from replication.runner import convergence
-from replication.simulation.execute import simulate
+from replication.running.runner import convergence
+from replication.running.simulation.execute import simulate
 
 pytestmark = pytest.mark.long
 FIRST, LAST = map(int, os.environ.get("SELECTION_SEEDS", "1-8").split("-"))

@@ -19,7 +19,7 @@ from replication.plan.scenario import read_scenario
 from replication.plan.schema.tables import UpdateMethod, WorkloadSection
 from replication.plan.workloads.operations import WorkloadKind
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 # The stores of ``defective_stores``. That of UNREPLICATED is correct, but runs on three nodes.
 STOPS, LAGS, RACES = "stops_storing", "reads_lag", "ignores_comparisons"

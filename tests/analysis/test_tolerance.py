@@ -11,7 +11,7 @@ from replication.history.files import read_history
 from replication.plan.load import load_scenario
 from replication.promises import WipeTolerance
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.own_scenarios import simulate_text, summary_text
 
 ALL_DISKS = """

@@ -9,9 +9,9 @@ from click.testing import CliRunner
 from replication.analysis.analyse import analyse, analyse_run
 from replication.analysis.findings import findings_to_json
 from replication.analysis.migration import findings_from_json
-from replication.batch.runs import load_scenario
 from replication.cli import main
 from replication.errors import ConfigError
+from replication.experiments.batch.runs import load_scenario
 from replication.history.steps import Mechanism
 from replication.plan.scenario import make_plan
 from replication.plan.scenario_topics import TEXTBOOK_TOPICS
@@ -21,7 +21,7 @@ from replication.report.documents.terminal import blocks_to_text
 from replication.report.outputs import markdown, summary_blocks
 from replication.report.pages.run_report import for_display, run_report
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.oracles.printed_events import Recording, check_events, nodes_in, printed_events
 from tests.support.pictures import browser_page
 

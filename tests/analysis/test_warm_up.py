@@ -13,7 +13,7 @@ from replication.protocol import Family
 from replication.report.labels.phase_names import phase_heading
 from replication.report.notes.collect import variant_notes
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.wording.notes import FAULT_IN_WARM_UP
 from tests.support.harness.load_slices import sliced_plan
 

@@ -25,7 +25,7 @@ from replication.addons.decide.needs import read_needs
 from replication.analysis.findings import findings_to_json
 from replication.analysis.migration import findings_from_json
 from replication.results import DisplayedFindings
-from replication.runner.execute import Stage
+from replication.running.runner.execute import Stage
 from tests.support import findings_sample as sample
 from tests.support.harness.small_suite import SCENARIO, write_suite
 from tests.support.paths import ROOT

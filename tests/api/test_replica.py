@@ -22,16 +22,16 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication.backends.registry import load_backend
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError, Indefinite, InvalidRequest, WrongHook, WrongState
-from replication.fuzz.seeds import draw_scenario
+from replication.experiments.fuzz.seeds import draw_scenario
 from replication.plan.files import read_toml
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family, Instant, Membership, Observe, Persist, Put, Reply, Send
 from replication.protocol import Request as Submitted
 from replication.replica import MS, Record, Replica, Request, Value, make
-from replication.simulation import loop
-from replication.simulation.execute import require_simulatable, simulate
-from replication.simulation.isolation import (
+from replication.running.simulation import loop
+from replication.running.simulation.execute import require_simulatable, simulate
+from replication.running.simulation.isolation import (
     IsolatedCoreFactory,
     find_definition_line,
     isolate_backend,

@@ -15,13 +15,13 @@ from replication.analysis.metrics.lookup import metric_value, metrics_row
 from replication.analysis.withheld import NOT_MODELLED, READ_CHECKS, withheld_reason
 from replication.backends.registry import load_backend
 from replication.cli import main
+from replication.experiments.suite.conditions import Truth, evaluate
+from replication.experiments.suite.definition.schema import NeedsTable
+from replication.experiments.suite.planner.variant_needs import unmet_reason
+from replication.experiments.suite.results import read_results
 from replication.plan.metrics import METRICS, Metric
 from replication.report.notes.collect import collect_notes, printable_text
-from replication.simulation.execute import simulate
-from replication.suite.conditions import Truth, evaluate
-from replication.suite.definition.schema import NeedsTable
-from replication.suite.planner.variant_needs import unmet_reason
-from replication.suite.results import read_results
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_pairs import model_plan
 
 REASON = "the product differs"

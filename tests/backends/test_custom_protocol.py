@@ -6,7 +6,7 @@ from replication.checker.findings import Verdict
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.shortcuts import run_checks
 
 

@@ -16,7 +16,7 @@ from replication.history import History, Outcome
 from replication.plan.model import FaultKind
 from replication.plan.scenario import Scenario, read_scenario
 from replication.protocol import SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_pairs import leader_fault, writes_of_other_nodes
 
 

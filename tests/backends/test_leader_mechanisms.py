@@ -11,7 +11,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.plan.validation.model_limits import model_refusal, withheld_figures
 from replication.protocol import SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_pairs import model_plan
 
 pytestmark = pytest.mark.long

@@ -9,14 +9,14 @@ from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.backends.registry import load_backend
-from replication.fuzz.seeds import find_failure
+from replication.experiments.fuzz.seeds import find_failure
 from replication.history import History, Operation, Outcome, Phase
 from replication.history.files import read_history
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.plan import Plan
 from replication.plan.validation.model_limits import model_refusal, withheld_figures
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_pairs import model_plan, model_scenario
 
 pytestmark = pytest.mark.long

@@ -25,7 +25,7 @@ from replication.history.files import read_history
 from replication.plan.scenario import Scenario
 from replication.plan.validation.model_limits import model_refusal
 from replication.protocol import SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.testing import Cluster
 from tests.support.harness.machines import wait_until
 from tests.support.harness.model_pairs import (

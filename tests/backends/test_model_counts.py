@@ -14,7 +14,7 @@ from replication.backends.models import load_models
 from replication.plan.scenario import make_plan
 from replication.plan.validation.model_limits import model_refusal
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_counts import (
     CASES,
     FAULT_FREE_CASES,

@@ -9,7 +9,6 @@ import pytest
 from replication.addons.decide.products import load_products
 from replication.analysis.metrics.lookup import metric_value
 from replication.backends.models import load_models
-from replication.cluster.execute import check_prerequisites
 from replication.errors import ConfigError
 from replication.plan.failed_nodes import killed_replicas_max
 from replication.plan.faults import TARGET_EXPRESSIONS
@@ -21,7 +20,8 @@ from replication.plan.validation.model_limits import (
     withheld_figures,
 )
 from replication.protocol import Family
-from replication.simulation.sides import check_plan_supported
+from replication.running.cluster.execute import check_prerequisites
+from replication.running.simulation.sides import check_plan_supported
 from tests.benchmarks.model_pairs import FULL, REFUSED, model_pairs
 from tests.support.harness.model_pairs import model_plan
 from tests.support.own_scenarios import simulate_text, summary_text

@@ -13,15 +13,15 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.backends.models import load_models
 from replication.backends.registry import load_backend
-from replication.batch.runs import load_scenario
 from replication.cli.arguments import CommandOptions, resolve_arguments
 from replication.cli.compare import plan_requested_runs
 from replication.cli.refusals import offering_alternatives
 from replication.cli.simulate import simulate_command
 from replication.errors import ConfigError
+from replication.experiments.batch.runs import load_scenario
 from replication.plan.validation.model_limits import protocol_keeps_guarantees
-from replication.simulation.execute import simulate
-from replication.simulation.sides import check_plan_supported
+from replication.running.simulation.execute import simulate
+from replication.running.simulation.sides import check_plan_supported
 from tests.support.harness.model_matrix import FAULTS, combinations
 
 SAMPLES_PER_MODEL = 8

@@ -12,11 +12,11 @@ from replication.analysis.withheld import withholds_staleness
 from replication.backends.models import LIKE, load_models
 from replication.backends.registry import load_backend
 from replication.checker.view import View
-from replication.fuzz.seeds import find_failure
+from replication.experiments.fuzz.seeds import find_failure
 from replication.history import Outcome, Phase
 from replication.plan.validation.model_limits import withheld_figures
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_pairs import model_plan
 
 pytestmark = pytest.mark.long

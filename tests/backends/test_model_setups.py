@@ -7,14 +7,14 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.backends.models import load_models
 from replication.backends.registry import load_backend
-from replication.batch.sweeps import expand_variants
 from replication.cli import main
+from replication.experiments.batch.sweeps import expand_variants
 from replication.plan import configuration
 from replication.plan.load import load_scenario
 from replication.plan.outline import outline_setup
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 DECISIVE_SETTINGS = {
     "dynamo": "n r w quorum versions read_repair read_fanout hints anti_entropy detector "

@@ -16,13 +16,13 @@ from replication.checker.findings import Verdict
 from replication.checker.view import View
 from replication.cli import main
 from replication.errors import ConfigError
-from replication.fuzz.seeds import run_seed
+from replication.experiments.fuzz.seeds import run_seed
 from replication.history import History
 from replication.plan.load import find_scenario, load_scenario
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.notes import note_texts
 from tests.support.shortcuts import run_checks
 

@@ -14,8 +14,8 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from replication.analysis.intervals import SAMPLES_MIN
-from replication.batch.execute import Batch
-from replication.batch.runs import PlannedRun, load_scenario
+from replication.experiments.batch.execute import Batch
+from replication.experiments.batch.runs import PlannedRun, load_scenario
 from replication.plan.metrics import find_metric
 from replication.report.documents.series import Series
 from replication.report.sections.differences import Difference, measure_difference

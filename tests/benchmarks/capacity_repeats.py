@@ -17,7 +17,7 @@ from unittest.mock import patch
 from replication import compare
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.plan.load import load_scenario
-from replication.runner.load_steps import SteppedLoad
+from replication.running.runner.load_steps import SteppedLoad
 from tests.support.paths import ROOT
 
 SIDES = ("leader", "leaderless")

@@ -56,7 +56,7 @@ from replication.history import Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.runner import load
+from replication.running.runner import load
 from replication.v1 import storage_pb2 as pb
 
 async def main(family):

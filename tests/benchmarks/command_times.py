@@ -26,7 +26,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from replication.batch.source_files import PROJECT_PACKAGES
+from replication.experiments.batch.source_files import PROJECT_PACKAGES
 from tests.benchmarks.user_commands import COMMANDS, solve_labs, write_inputs
 from tests.support.paths import ROOT
 

@@ -20,8 +20,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from replication.addons.engines.install.support import component_versions
-from replication.batch.execute import Batch
-from replication.batch.runs import PlannedRun
+from replication.experiments.batch.execute import Batch
+from replication.experiments.batch.runs import PlannedRun
 from replication.history import History
 from replication.history.files import read_history
 from replication.protocol import Family

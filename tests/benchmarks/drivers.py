@@ -38,13 +38,13 @@ from replication.plan.model import LinkRule, Route
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, SECOND_NS
-from replication.runner.load import (
+from replication.running.runner.load import (
     LoadDriver,
     LoadWindow,
     garbage_collector_disabled,
     session_factory,
 )
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.v1 import event_pb2
 from tests.support.paths import ROOT
 

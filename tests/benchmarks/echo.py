@@ -16,7 +16,7 @@ import uvloop
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from replication.host.server import make_server
+from replication.running.host.server import make_server
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
 

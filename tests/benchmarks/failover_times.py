@@ -24,7 +24,7 @@ from replication.analysis.records.service import Failover
 from replication.checker.view import View
 from replication.plan.scenario import Scenario, make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 SCENARIO = "leader-crash"
 STEPS = {"detected": "detected", "elected": "elected", "first acknowledged write": "write"}

@@ -30,7 +30,7 @@ from replication.addons.engines.sandbox.shared_memory import (
     SHARED_MEMORY_FOLDER,
     private_shared_memory_prefix,
 )
-from replication.cluster.cpu_contention import process_tree
+from replication.running.cluster.cpu_contention import process_tree
 from replication.testing import Cluster, ConfigError, Fault
 
 SEED_VARIABLE, SYSTEMS_VARIABLE = "FIXTURE_ORDER_SEED", "FIXTURE_ORDER_SYSTEMS"

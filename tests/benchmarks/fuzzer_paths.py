@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from replication.backends.registry import load_backend
-from replication.fuzz.seeds import find_failure, simulate_seed
+from replication.experiments.fuzz.seeds import find_failure, simulate_seed
 from replication.plan.load import load_scenario
 
 BASELINE = ("swarm.knob_fraction=0", 'swarm.disk_loss.raft=["off"]')

@@ -47,8 +47,8 @@ class Trial:
 def search(protocol: str, first: int, seeds: float, limit_s: float, sets: Sequence[str]) -> Trial:
     """Try seeds from ``first`` on in this process, until one fails."""
     from replication.backends.registry import load_backend
-    from replication.fuzz.profiles import without_overridden_keys
-    from replication.fuzz.seeds import draw_scenario, run_seed
+    from replication.experiments.fuzz.profiles import without_overridden_keys
+    from replication.experiments.fuzz.seeds import draw_scenario, run_seed
     from replication.plan.load import load_scenario
 
     family = load_backend(protocol).family

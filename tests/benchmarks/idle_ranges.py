@@ -19,7 +19,7 @@ from leader.sharded import ShardedSettings
 from leader.sharded import backend as sharded
 from replication.plan.hardware import SimulationSettings
 from replication.protocol import Backend
-from replication.simulation.world import ClusterSpec, World
+from replication.running.simulation.world import ClusterSpec, World
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 SECOND_NS = 1_000_000_000

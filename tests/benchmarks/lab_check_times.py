@@ -15,7 +15,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from replication.batch.source_files import PROJECT_PACKAGES
+from replication.experiments.batch.source_files import PROJECT_PACKAGES
 from replication.lab.definition.courses import find_lab
 from tests.benchmarks.command_times import export_commit
 from tests.support import labs

@@ -65,10 +65,10 @@ from replication.addons.engines.sandbox.namespaces import (
     isolation_prefix,
 )
 from replication.backends.registry import load_backend
-from replication.client.grpc_client import open_channel
-from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
+from replication.running.client.grpc_client import open_channel
+from replication.running.cluster.launcher import Cluster, ClusterSpec
 from replication.v1 import event_pb2, storage_pb2, storage_pb2_grpc
 
 NODES = ("n1", "n2", "n3")

@@ -29,11 +29,11 @@ from random import Random
 
 import uvloop
 
-from replication.client.grpc_client import open_channel
-from replication.cluster.launcher import Cluster, ClusterSpec
-from replication.host.config import STORE_FILE, STORE_MARKER_FILE
 from replication.plan.load import load_scenario
 from replication.protocol import Family
+from replication.running.client.grpc_client import open_channel
+from replication.running.cluster.launcher import Cluster, ClusterSpec
+from replication.running.host.config import STORE_FILE, STORE_MARKER_FILE
 from replication.v1 import event_pb2, storage_pb2, storage_pb2_grpc
 
 SCENARIO = str(Path(__file__).with_name("open_load.toml"))

@@ -17,9 +17,9 @@ from tempfile import TemporaryDirectory
 from leaderless.dynamo import DynamoCore, DynamoSettings
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.replica import SPACE
-from replication.host.config import SYNC_OFF
-from replication.host.store import Store
 from replication.protocol import Effect, Instant, Membership, Put, Request, Send
+from replication.running.host.config import SYNC_OFF
+from replication.running.host.store import Store
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import WALL_NS, Disk
 

@@ -18,14 +18,14 @@ from unittest.mock import patch
 
 import uvloop
 
-from replication.cluster.fork_servers import keeping_fork_servers
-from replication.cluster.processes import PlannedProcessSystem
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.plan.workloads import operations
 from replication.protocol import SECOND_NS, Family
-from replication.runner.execute import execute
+from replication.running.cluster.fork_servers import keeping_fork_servers
+from replication.running.cluster.processes import PlannedProcessSystem
+from replication.running.runner.execute import execute
 
 SCENARIO = str(Path(__file__).with_name("open_load.toml"))
 FAMILIES = {

@@ -23,8 +23,8 @@ from throughput import NODES, VALUE, Sample, sample
 from leader.databases.etcd import CLIENT_PORT, EtcdSettings
 from leader.v1 import etcd_pb2
 from replication.addons.engines.system import DatabaseCluster
-from replication.client.grpc_client import open_channel
 from replication.plan.model import BackendChoice
+from replication.running.client.grpc_client import open_channel
 from tests.support.harness.power_cuts import writable_host
 
 MEMBERS = 3

@@ -3,9 +3,9 @@
     uv run python -m tests.benchmarks.planted_bugs [--seeds 300] [--vary 1200] [--campaigns 2]
 
 A campaign first tries that many seeds and variations on the correct protocol. Then a bug is
-planted, and the campaign starts over (``replication.fuzz.campaign``). The table compares the median
-of the campaigns with that of searches through consecutive fresh seeds: a search ends when a seed
-fails, and the next one starts at the following seed.
+planted, and the campaign starts over (``replication.experiments.fuzz.campaign``). The table
+compares the median of the campaigns with that of searches through consecutive fresh seeds: a search
+ends when a seed fails, and the next one starts at the following seed.
 """
 
 import argparse
@@ -16,9 +16,9 @@ from statistics import median
 from typing import Any
 
 from replication.backends.registry import load_backend
-from replication.batch.workers import Workers, open_workers
-from replication.fuzz.campaign import Campaign, order_by_coverage
-from replication.fuzz.seeds import Seed, Task, run_seeds
+from replication.experiments.batch.workers import Workers, open_workers
+from replication.experiments.fuzz.campaign import Campaign, order_by_coverage
+from replication.experiments.fuzz.seeds import Seed, Task, run_seeds
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 from tests.support.paths import TESTS

@@ -24,9 +24,9 @@ from throughput import NODES, SEED, UNARY_IN_FLIGHT, Sample, Target, echo, unary
 
 from leader.raft import RaftSettings
 from leaderless.dynamo import DynamoSettings
-from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
+from replication.running.cluster.launcher import Cluster, ClusterSpec
 from replication.v1 import event_pb2
 
 DOWN = "n3"

@@ -42,7 +42,7 @@ from replication.history import History
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import MILLISECOND_NS, Family, Persist
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 SCENARIO = "raft-paper-elections"
 CRASH_NS = 2_000_000_000  # as in the scenario

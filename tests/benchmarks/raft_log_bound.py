@@ -18,9 +18,9 @@ from time import process_time
 
 from leader.raft import RaftCore, RaftSettings
 from leader.v1 import raft_pb2
-from replication.host.config import SYNC_OFF
-from replication.host.store import Store
 from replication.protocol import Effect, Instant, Membership, NodeId, Persist, Request, Send
+from replication.running.host.config import SYNC_OFF
+from replication.running.host.store import Store
 from replication.v1 import storage_pb2
 
 MS = 1_000_000

@@ -26,7 +26,6 @@ from leaderless.dynamo.replica import SPACE
 from leaderless.dynamo.ring import make_ring
 from leaderless.dynamo.settings import Hints
 from leaderless.v1 import dynamo_pb2
-from replication.client.command import add_member_request, replace_member_request
 from replication.protocol import (
     MILLISECOND_NS,
     SECOND_NS,
@@ -38,6 +37,7 @@ from replication.protocol import (
     RequestBody,
     Send,
 )
+from replication.running.client.command import add_member_request, replace_member_request
 from replication.v1 import storage_pb2
 from replication.values.versions import Version, VersionVector, encode, siblings_from_single_write
 

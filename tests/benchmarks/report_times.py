@@ -37,14 +37,14 @@ from time import monotonic
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value
-from replication.batch.source_files import PROJECT_PACKAGES
 from replication.checker.findings import Verdict
 from replication.cli.exit_codes import ExitCode
+from replication.experiments.batch.source_files import PROJECT_PACKAGES
+from replication.experiments.built_in.shared.records import Load
+from replication.experiments.built_in.shared.storage import read_report
+from replication.experiments.suite.results import read_results
 from replication.protocol import Family
 from replication.report.storage.run_directory import PAGE_FILE, RUNS, read_findings
-from replication.setup_report.records import Load
-from replication.setup_report.storage import read_report
-from replication.suite.results import read_results
 from tests.benchmarks.command_times import adopt_workers, children_cpu_s, export_commit
 from tests.benchmarks.report_setups import SETUPS
 from tests.support.paths import ROOT

@@ -13,10 +13,10 @@ import time
 from pathlib import Path
 from statistics import quantiles
 
-from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.plan.hardware import ProcessorSettings
 from replication.plan.load import load_scenario
 from replication.protocol import Family
+from replication.running.cluster.launcher import Cluster, ClusterSpec
 
 NODES = ("n1", "n2", "n3")
 ROUNDS = 5

@@ -17,9 +17,9 @@ from time import monotonic
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metrics_row
-from replication.batch.execute import Batch
-from replication.batch.rounds import CLUSTERS_MAX
-from replication.batch.runs import PlannedRun, load_scenario
+from replication.experiments.batch.execute import Batch
+from replication.experiments.batch.rounds import CLUSTERS_MAX
+from replication.experiments.batch.runs import PlannedRun, load_scenario
 
 POINTS_MAX = 5
 DOWNTIME_DIFFERENCE_MAX = 0.15

@@ -17,7 +17,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from replication.batch.source_files import PROJECT_PACKAGES
+from replication.experiments.batch.source_files import PROJECT_PACKAGES
 from tests.benchmarks.command_times import export_commit
 from tests.benchmarks.report_setups import UPDATES
 from tests.support.paths import ROOT

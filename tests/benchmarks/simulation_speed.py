@@ -18,8 +18,8 @@ from time import process_time
 
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.runner.execute import Progress, Stage
-from replication.simulation.execute import simulate
+from replication.running.runner.execute import Progress, Stage
+from replication.running.simulation.execute import simulate
 from tests.support.plans import make_plan
 
 ADDITIONS = 10_000_000

@@ -41,13 +41,13 @@ from replication import api
 from replication.analysis.metrics.availability.latency import throughput_per_s
 from replication.analysis.metrics.lookup import metric_value
 from replication.checker.view import View
+from replication.experiments.suite.planner.cases import Case
+from replication.experiments.suite.results import read_results
 from replication.plan.hardware import ProcessorSettings
 from replication.plan.scenario import make_plan
 from replication.protocol import Observe, Persist, Reply
-from replication.simulation.execute import simulate
-from replication.simulation.node import VirtualNode
-from replication.suite.planner.cases import Case
-from replication.suite.results import read_results
+from replication.running.simulation.execute import simulate
+from replication.running.simulation.node import VirtualNode
 from tests.support.harness.suites import plan_suite, run_suite, shipped_suite
 
 BACKENDS = {each.backend.name: each.backend.cpu_costs for each in (raft, sharded, dynamo)}

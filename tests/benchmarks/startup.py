@@ -22,8 +22,8 @@ import uvloop
 
 from replication.backends.registry import backend_path, load_backend
 from replication.cli.commands import COMMANDS
-from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.plan.model import BackendChoice
+from replication.running.cluster.launcher import Cluster, ClusterSpec
 
 NODES = tuple(f"n{number}" for number in range(1, 6))
 

@@ -16,13 +16,13 @@ from pathlib import Path
 
 import uvloop
 
-from replication.cluster.processes import PlannedProcessSystem
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import SECOND_NS, Family
-from replication.runner.execute import SideRun
-from replication.runner.load import LoadWindow
+from replication.running.cluster.processes import PlannedProcessSystem
+from replication.running.runner.execute import SideRun
+from replication.running.runner.load import LoadWindow
 
 SCENARIO = str(Path(__file__).with_name("open_load.toml"))
 

@@ -34,9 +34,9 @@ import grpc
 import uvloop
 
 from replication.backends.registry import load_backend
-from replication.client.grpc_client import open_channel
-from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.plan.model import BackendChoice
+from replication.running.client.grpc_client import open_channel
+from replication.running.cluster.launcher import Cluster, ClusterSpec
 from replication.v1 import event_pb2, storage_pb2, storage_pb2_grpc
 
 ECHO = Path(__file__).with_name("echo.py")

@@ -15,14 +15,14 @@ from pathlib import Path
 
 import uvloop
 
-from replication.cluster.processes import PlannedProcessSystem
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import SECOND_NS, Family
-from replication.runner.execute import SideRun
-from replication.runner.load import ClientRotation, LoadWindow
-from replication.runner.load_metering import shuffled_turns
+from replication.running.cluster.processes import PlannedProcessSystem
+from replication.running.runner.execute import SideRun
+from replication.running.runner.load import ClientRotation, LoadWindow
+from replication.running.runner.load_metering import shuffled_turns
 
 IN_FLIGHT = 128
 WARMUP_SLICE_S = 0.2

@@ -11,7 +11,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.history import Outcome, Phase
 from replication.plan.scenario import read_scenario
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.short_runs import assert_no_process_left, execute
 
 pytestmark = pytest.mark.long

@@ -11,7 +11,7 @@ from replication.plan.quantity import LowerBound
 from replication.plan.scenario import read_scenario
 from replication.report.notes.scope import scope_warnings
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support import reports
 from tests.support.levels import sample_sizes
 from tests.support.oracle.compare import (

@@ -10,7 +10,7 @@ import pytest
 
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.levels import sample_sizes
 from tests.support.oracle import compare, scenarios
 from tests.support.oracle.compare import (
@@ -165,7 +165,7 @@ def test_the_oracle_does_not_change_the_run(system):
 
 
 def test_the_truth_shares_no_code_with_the_figures():
-    forbidden = ("replication.analysis", "replication.checker", "replication.runner")
+    forbidden = ("replication.analysis", "replication.checker", "replication.running.runner")
     files = [path for path in Path(compare.__file__).parent.glob("*.py") if path.stem != "compare"]
     imported = set()
     for path in files:
@@ -174,7 +174,7 @@ def test_the_truth_shares_no_code_with_the_figures():
                 imported |= {f"{node.module}.{alias.name}" for alias in node.names}
             elif isinstance(node, ast.Import):
                 imported |= {alias.name for alias in node.names}
-    assert "replication.simulation.execute" in imported
+    assert "replication.running.simulation.execute" in imported
     assert [name for name in imported if name.startswith(forbidden)] == []
 
 

@@ -11,7 +11,7 @@ from replication.plan.metrics import METRICS, unit_ns
 from replication.plan.quantity import LowerBound
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 MS = 1_000_000
 FAULT_MS = 1_500

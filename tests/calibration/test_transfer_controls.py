@@ -9,7 +9,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.plan.scenario import read_scenario
 from replication.protocol import SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.oracle.catch_up import catch_up_truths, observe_with_traffic
 from tests.support.oracle.truth import Grade
 

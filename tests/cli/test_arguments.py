@@ -11,15 +11,15 @@ from click.testing import CliRunner, Result
 
 from replication.addons.engines.install import preflight
 from replication.addons.engines.install.packages import find_installation
-from replication.batch.runs import PlannedRun
 from replication.cli import ExitCode, main
 from replication.cli.commands import MAIN_COMMANDS
+from replication.experiments.batch.runs import PlannedRun
+from replication.experiments.suite.planner.cases import Case
 from replication.lab.definition.catalogue import read_task
 from replication.lab.definition.courses import all_labs
 from replication.plan.load import find_scenario
 from replication.plan.plan import Plan
 from replication.report.storage.run_directory import PAGE, create, write_reports
-from replication.suite.planner.cases import Case
 from tests.support.findings_sample import leader_crash
 
 Planned = Callable[[str], list[str]]

@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from replication.batch.options import RunOptions
-from replication.batch.runs import PlannedRun
 from replication.cli import main
 from replication.cli.compare import plan_requested_runs
 from replication.errors import ConfigError
+from replication.experiments.batch.options import RunOptions
+from replication.experiments.batch.runs import PlannedRun
 from replication.report.storage.run_directory import find_run, find_single_run, read_all_findings
 
 

@@ -39,16 +39,19 @@ def announced_s(monkeypatch, work, *arguments):
 def test_a_scenario_announces_only_a_long_duration(
     monkeypatch, tmp_path, arguments, least_s, most_s
 ):
-    work = "replication.batch.execute.Batch._measure"
+    work = "replication.experiments.batch.execute.Batch._measure"
     assert least_s <= announced_s(monkeypatch, work, *arguments, "--out", tmp_path) <= most_s
 
 
 @pytest.mark.long
 def test_fuzz_and_decide_announce_their_durations(monkeypatch, tmp_path):
-    options, fuzz = ["--workers", "1", "--out", tmp_path], "replication.fuzz.seeds.run_seeds"
+    options, fuzz = (
+        ["--workers", "1", "--out", tmp_path],
+        "replication.experiments.fuzz.seeds.run_seeds",
+    )
     assert announced_s(monkeypatch, fuzz, "fuzz", "--seeds", "1-2", *options) == 0
     assert announced_s(monkeypatch, fuzz, "fuzz", "--seeds", "1-1000", *options) > 100
-    trials = "replication.batch.execute.Batch.execute"
+    trials = "replication.experiments.batch.execute.Batch.execute"
     assert announced_s(monkeypatch, trials, "decide", *options) >= durations.ANNOUNCED_S_MIN
 
 

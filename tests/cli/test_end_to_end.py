@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from replication.cli import ExitCode
-from replication.cluster.process import process_state
+from replication.running.cluster.process import process_state
 from tests.support.paths import ROOT
 
 SHORT = (
@@ -75,9 +75,9 @@ def cluster_processes(folder: Path) -> list[str]:
                 name = os.fsdecode((entry / "comm").read_bytes()).strip()
             except OSError:
                 continue
-            if "replication.host.fork_server" in arguments and Path(arguments[-2]).is_relative_to(
-                folder
-            ):
+            if "replication.running.host.fork_server" in arguments and Path(
+                arguments[-2]
+            ).is_relative_to(folder):
                 found.append(name)
     return sorted(found)
 

@@ -10,11 +10,11 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import ExitCode, main
-from replication.fuzz import seeds
-from replication.fuzz.seeds import SeedResult, find_failure, run_seed
+from replication.experiments.fuzz import seeds
+from replication.experiments.fuzz.seeds import SeedResult, find_failure, run_seed
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 BROKEN = "tests.support.faulty.planted_dynamo:loses_contexts"
 SMALL = """

@@ -16,13 +16,13 @@ from replication.cli.arguments import CommandOptions, resolve_arguments
 from replication.cli.compare import plan_requested_runs
 from replication.cli.simulate import simulate_command
 from replication.errors import ConfigError
+from replication.experiments.built_in.first_pages import PAGES
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.validation.model_limits import model_refusal
 from replication.protocol import SECOND_NS, Family
 from replication.report.storage.run_directory import read_findings
-from replication.simulation.execute import simulate
-from replication.suite.first_pages import PAGES
+from replication.running.simulation.execute import simulate
 from tests.support.harness.model_pairs import model_plan
 
 LEADER, LEADERLESS = Family

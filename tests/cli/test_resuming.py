@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from replication.setup_report.execute import Execution
+from replication.experiments.built_in.shared.execute import Execution
 from tests.support.harness.small_suite import invoke
 
 SETUP = '[run]\nside = "leader"\n[workload]\narrival = { kind = "open", rate = "20/s" }\n'

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.client.recording import Recorder
 from replication.errors import Indefinite, NotLeader, OperationError, QuorumTimeout
 from replication.history import History, Operation, Outcome
 from replication.history.files import HISTORY_FILE, read_history, write_history
 from replication.history.migration import migrate_header
 from replication.protocol import Family
+from replication.running.client.recording import Recorder
 from tests.support.histories import Script
 
 

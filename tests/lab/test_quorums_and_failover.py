@@ -22,7 +22,7 @@ from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.plan.units import to_toml, toml_value
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.labs import correct_answer
 
 NODES = ("n1", "n2", "n3", "n4", "n5")

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from replication.simulation.network import Network
+from replication.running.simulation.network import Network
 from tests.support.harness.catch_up import Case, simulate_case
 
 pytestmark = pytest.mark.long

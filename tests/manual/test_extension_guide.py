@@ -150,7 +150,7 @@ def test_the_edits_pass_the_check_of_the_public_api(tmp_path: Path, omitted: str
 @pytest.mark.long
 def test_the_new_fault_passes_its_test_and_can_be_fuzzed(tmp_path: Path) -> None:
     copy_source(tmp_path, EDITS)
-    test = "tests/runner/test_every_fault_kind.py"
+    test = "tests/running/runner/test_every_fault_kind.py"
     (tmp_path / test).parent.mkdir(parents=True)
     for name in (test, "pyproject.toml"):
         shutil.copy(ROOT / name, tmp_path / name)
@@ -169,7 +169,11 @@ def test_the_new_fault_passes_its_test_and_can_be_fuzzed(tmp_path: Path) -> None
     ("old", "new", "error"),
     [
         ('"flicker", FaultSpec(', '"flicker"; (lambda *_, **__: 0)(', "has no FaultSpec after"),
-        ("@handles(FaultKind.FLICKER)", "", "has no handler in replication/runner/faults.py"),
+        (
+            "@handles(FaultKind.FLICKER)",
+            "",
+            "has no handler in replication/running/runner/faults.py",
+        ),
         ("    yield\n", "", "has no `yield` in its handler"),
         (OPTION, NEW_KEY, 'declares the key "count", which is not a field of'),
     ],
@@ -204,7 +208,7 @@ def test_the_link_fault_works_in_the_simulator_and_on_real_processes(tmp_path: P
     copy_source(tmp_path, LINK_EDITS)
     for package in ("leader", "leaderless"):  # the compiler writes into these too
         shutil.copytree(ROOT / package, tmp_path / package)
-    codegen, test = "tests/support/codegen.py", "tests/runner/test_every_fault_kind.py"
+    codegen, test = "tests/support/codegen.py", "tests/running/runner/test_every_fault_kind.py"
     for name in (codegen, test, "pyproject.toml"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)

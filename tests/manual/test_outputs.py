@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from replication.failover_report.cells import Row
-from replication.overview.page import QuickPage
-from replication.setup_report.records import Effect, Fault, Load, Method
+from replication.experiments.built_in.failover.cells import Row
+from replication.experiments.built_in.overview.page import QuickPage
+from replication.experiments.built_in.shared.records import Effect, Fault, Load, Method
 from tests.support.page_outputs import OUTPUT, with_current_outputs
 from tests.support.pages import DOCS, all_pages, page_id
 from tests.support.published import PUBLISH, read_stored

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from replication.overview import rows
-from replication.suite.definition.references import parse_condition
+from replication.experiments.built_in.overview import rows
+from replication.experiments.suite.definition.references import parse_condition
 from tests.benchmarks.rounds import describe_rounds, format_rounds
 from tests.support import published, release_figures
 from tests.support.harness.sentences import chosen_results

@@ -14,12 +14,12 @@ from click.testing import CliRunner
 
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import main
+from replication.experiments.suite.definition.references import parse_condition
+from replication.experiments.suite.schedule import Schedule
+from replication.experiments.suite.scope import plan_scope
+from replication.experiments.suite.user_setup.request import Request
 from replication.plan.load import find_suite
 from replication.report.storage.run_directory import read_all_findings
-from replication.suite.definition.references import parse_condition
-from replication.suite.schedule import Schedule
-from replication.suite.scope import plan_scope
-from replication.suite.user_setup.request import Request
 from tests.support.harness.suites import shipped_suite
 from tests.support.page_commands import inline_commands
 from tests.support.pages import DOCS

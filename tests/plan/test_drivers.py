@@ -4,15 +4,15 @@ from collections import Counter
 
 import pytest
 
-from replication.batch.sweeps import expand_variants
+from replication.experiments.batch.sweeps import expand_variants
 from replication.history import OperationKind, Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.model import PlannedOperation, Route
 from replication.plan.outline import outline_setup
 from replication.promises import Promises
 from replication.protocol import SECOND_NS, Family
-from replication.runner.load import workload_sessions
-from replication.simulation.execute import simulate
+from replication.running.runner.load import workload_sessions
+from replication.running.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from tests.support.harness.model_pairs import model_plan
 from tests.support.harness.sentences import chosen_results

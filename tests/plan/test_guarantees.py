@@ -10,7 +10,7 @@ from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 
 def promises(family: Family, *overrides: str) -> Promises:

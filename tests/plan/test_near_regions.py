@@ -5,7 +5,7 @@ import pytest
 from replication.history import Outcome
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 
 def make_plan(to_b, to_c, dynamo=(), **workload):

@@ -11,7 +11,7 @@ from replication.plan.model import ClusterView
 from replication.plan.partitions import explicit_partition
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 HOMES = {"c1": "n1", "c2": "n3", "c3": "n5"}

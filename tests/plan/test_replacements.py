@@ -8,7 +8,7 @@ from replication.plan.describe import describe
 from replication.plan.outline import outline_setup
 from replication.plan.scenario import read_scenario
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.values.placement import parse_regions
 
 CITIES = ["London", "Paris", "Frankfurt"]

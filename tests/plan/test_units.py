@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from replication.batch.runs import sweep_values
 from replication.errors import ConfigError
+from replication.experiments.batch.runs import sweep_values
 from replication.plan.units import (
     DURATION_NS_MAX,
     duration_text,

@@ -13,7 +13,7 @@ from replication.plan.regions import ZONE_ROUND_TRIP_NS
 from replication.plan.scenario import read_scenario
 from replication.protocol import MILLISECOND_NS, Family
 from replication.report.storage.run_file import write_json
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 NAMES = ["zone-1", "zone-2", "zone-3"]
 EQUAL_REGIONS = {

@@ -22,7 +22,7 @@ from replication.plan.regions import ZONE_ROUND_TRIP_NS
 from replication.plan.scenario import read_scenario
 from replication.plan.zones import implied_region
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.values.placement import choose_replicas, parse_regions, parse_zones
 from tests.support.harness.short_runs import execute
 

@@ -17,14 +17,14 @@ from replication import api, connect
 from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
-from replication.fuzz.campaign import _priority_seeds
+from replication.experiments.fuzz.campaign import _priority_seeds
 from replication.history.files import read_history
-from replication.host.store_format import MAGIC, recover_log
 from replication.lab.grading.class_grades import Grade, write_grades
 from replication.plan.load import read_plan
 from replication.plan.metrics import find_metric
 from replication.report.storage.results_db import has_only_own_tables, import_run
 from replication.report.storage.run_directory import read_findings
+from replication.running.host.store_format import MAGIC, recover_log
 from replication.v1 import storage_pb2
 from tests.support.earlier import (
     EARLIER,

@@ -10,9 +10,9 @@ from shutil import copy
 import pytest
 
 from replication.analysis.findings import METRIC_DEFINITIONS
+from replication.experiments.built_in.shared.records import FORMAT as PAGE_FORMAT
+from replication.experiments.suite.stored_report import StoredReport
 from replication.report.storage.run_directory import SUITE_FORMAT, read_findings
-from replication.setup_report.records import FORMAT as PAGE_FORMAT
-from replication.suite.stored_report import StoredReport
 from replication.version import VERSION
 from tests.support.earlier import EARLIER, RELEASE_0_11, copy_suite, releases_with
 from tests.support.harness.small_suite import invoke

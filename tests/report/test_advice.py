@@ -1,9 +1,10 @@
 """Each experiment that a summary recommends has the outcome that it promises.
 
 ``sections/test_capacity.py`` tests the objective that a capacity suggests, and
-``tests/cli/test_refusals.py`` the commands of a model's refusal. ``tests/batch/test_measure.py``
-tests ``--serial``, ``tests/runner/test_generator_limit.py`` a lower rate for the load generator,
-and ``tests/addons/engines/disk/test_nodes.py`` the observed power loss.
+``tests/cli/test_refusals.py`` the commands of a model's refusal.
+``tests/experiments/batch/test_measure.py`` tests ``--serial``,
+``tests/running/runner/test_generator_limit.py`` a lower rate for the load generator, and
+``tests/addons/engines/disk/test_nodes.py`` the observed power loss.
 """
 
 import re
@@ -25,7 +26,7 @@ from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.report.storage.run_directory import read_findings
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate as simulate_side
+from replication.running.simulation.execute import simulate as simulate_side
 from tests.support import reports
 from tests.support.own_scenarios import summary_text
 
@@ -281,7 +282,7 @@ def test_following_the_advice_has_the_promised_outcome(advice):
 
 @pytest.mark.parametrize("change", ["rate=4/s", "run.operation_timeout=200ms"])
 def test_the_advice_at_the_limit_of_clients_ends_their_waits(change, monkeypatch):
-    monkeypatch.setattr("replication.runner.load.CLIENTS_MAX", 12)
+    monkeypatch.setattr("replication.running.runner.load.CLIENTS_MAX", 12)
     pause = 'fault=[{ kind = "pause", target = "all", at = "500ms", for = "1s" }]'
     settings = [pause, "workload.initial_clients=3", "run.operation_timeout=2s"]
     output, _ = simulate(settings)

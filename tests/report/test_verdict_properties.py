@@ -17,7 +17,7 @@ from replication.history import OperationKind
 from replication.report.labels import wrong_data
 from replication.report.labels.wrong_data import WRONG_DATA
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.guarantee_scenarios import draw_scenario
 from tests.support.oracle.scenarios import read_plan, to_toml
 from tests.support.own_scenarios import summary_text

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from replication.backends.registry import load_addon
-from tests.support.packages import PACKAGES
+from tests.support.packages import GROUPS, PACKAGES
 from tests.support.paths import FOLDERS, ROOT, files_in, project_files
 
 PURE = (
@@ -30,12 +30,12 @@ PURE = (
     "replication/values",
     "replication/wording",
     "replication/plan",
-    "replication/client/recording.py",
-    "replication/client/retries.py",
-    "replication/client/routing.py",
-    "replication/client/session.py",
-    "replication/simulation",
-    "replication/fuzz",
+    "replication/running/client/recording.py",
+    "replication/running/client/retries.py",
+    "replication/running/client/routing.py",
+    "replication/running/client/session.py",
+    "replication/running/simulation",
+    "replication/experiments/fuzz",
     "replication/analysis",
     "replication/checker",
     "replication/addons/service/wire",
@@ -44,10 +44,10 @@ PURE = (
 # virtual time.
 SHELLS = {
     "replication/plan/load.py",
-    "replication/simulation/loop.py",
-    "replication/simulation/cluster.py",
-    "replication/simulation/liveness.py",
-    "replication/simulation/disk_loss.py",
+    "replication/running/simulation/loop.py",
+    "replication/running/simulation/cluster.py",
+    "replication/running/simulation/liveness.py",
+    "replication/running/simulation/disk_loss.py",
 }
 CLIENT = ROOT / "replication/testing"  # also installed under another name, so imports are relative
 IMPURE_MODULES = {
@@ -146,7 +146,7 @@ def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
 @pytest.mark.parametrize(("family", "other"), [("leader", "leaderless"), ("leaderless", "leader")])
 def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     modules = ("configuration", "transaction", "open_transactions")
-    helpers = ("client.grpc_calls", *(f"addons.engines.{module}" for module in modules))
+    helpers = ("running.client.grpc_calls", *(f"addons.engines.{module}" for module in modules))
     databases = ("engines", *helpers)
     node = ("node.messages", "node.progress", "node.forwarded", "node.invariants", "node.settings")
     node += ("node.knobs", "node.flow_control")
@@ -239,7 +239,8 @@ def test_there_are_no_import_cycles() -> None:
     list(TopologicalSorter(graph).static_order())
 
     def package(name: str) -> str:
-        return ".".join(name.split(".")[: 3 if name.startswith("replication.addons.") else 2])
+        is_grouped = name.startswith(tuple(f"{group}.".replace("/", ".") for group in GROUPS))
+        return ".".join(name.split(".")[: 3 if is_grouped else 2])
 
     graph = import_graph(type_checking=False)
     del graph["replication.addons.engines.template"]  # a user's file: it imports the public names
@@ -252,7 +253,7 @@ def test_there_are_no_import_cycles() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("place", ["analysis", "lab", "plan", "report", "suite"])
+@pytest.mark.parametrize("place", ["analysis", "experiments", "lab", "plan", "report", "running"])
 def test_the_entries_of_a_folder_form_no_cycle(place: str) -> None:
     """A subfolder counts as one entry. A cycle raises CycleError."""
     uses: dict[tuple[str, ...], set[tuple[str, ...]]] = {}
@@ -274,9 +275,11 @@ def listed_package(path: Path) -> str | None:
 
 
 def test_the_manual_lists_every_package() -> None:
-    patterns = ("leader*", "leader*/databases", "replication/*", "replication/addons/*")
+    groups = (*GROUPS, "replication/experiments/built_in")
+    patterns = ("leader*", "leader*/databases", "replication/*", *(f"{each}/*" for each in groups))
     found = {relative_path(p.parent) for each in patterns for p in ROOT.glob(f"{each}/__init__.py")}
-    assert found - {"replication/addons", "replication/v1"} == set(PACKAGES)
+    assert found - {*GROUPS, "replication/v1"} == set(PACKAGES)
+    assert len([*ROOT.glob("replication/*/__init__.py")]) <= 18
 
 
 @pytest.mark.long
@@ -314,11 +317,14 @@ def test_replication_imports_no_family_by_name() -> None:
             )
 
 
+CLUSTERS = tuple(f"replication.running.{name}" for name in ("host", "cluster", "simulation"))
+RUNTIME = (*CLUSTERS, "replication.running.runner")
+
+
 def test_analysis_report_and_plan_do_not_import_the_runtime() -> None:
     for path in source_files("replication/analysis", "replication/report", "replication/plan"):
         for module, _ in imports_in(path):
-            package = module.split(".")[1:2]
-            assert package not in (["host"], ["runner"], ["cluster"], ["cli"], ["simulation"]), (
+            assert not module.startswith(("replication.cli", *RUNTIME)), (
                 f"{relative_path(path)} imports {module}"
             )
 
@@ -345,10 +351,9 @@ def test_a_setting_is_never_read_by_its_name(place: str) -> None:
 
 
 def test_runner_imports_no_concrete_cluster() -> None:
-    for path in source_files("replication/runner"):
+    for path in source_files("replication/running/runner"):
         for module, _ in imports_in(path):
-            package = module.split(".")[1:2]
-            assert package not in (["host"], ["cluster"], ["simulation"], ["api"], ["cli"]), (
+            assert not module.startswith(("replication.api", "replication.cli", *CLUSTERS)), (
                 f"{relative_path(path)} imports {module}"
             )
 
@@ -382,11 +387,11 @@ def test_docstrings_name_modules_that_exist() -> None:
 
 # Everything else in these packages must also work on Windows and macOS.
 NEEDS_LINUX = (
-    *(f"replication/{name}" for name in ("cluster", "host", "engines")),
+    *(f"replication/{name}" for name in ("running/cluster", "running/host", "engines")),
     *(f"replication/addons/{name}" for name in ("engines", "hosts", "maelstrom", "record")),
     *("replication/addons/service", "replication/testing", "replication/addons/live/real.py"),
     *("replication/addons/live/real_side.py", "replication/lab/student_code/confinement.py"),
-    *("replication/batch/drivers.py", "replication/batch/measure.py"),
+    *("replication/experiments/batch/drivers.py", "replication/experiments/batch/measure.py"),
 )
 POSIX_MODULES = {"fcntl", "grp", "pty", "pwd", "resource", "select", "termios", "tty", "uvloop"}
 # The members that behave the same everywhere. Check Python's documentation before adding one.
@@ -549,7 +554,7 @@ class Refuse:
             raise AssertionError(f"{name} is imported")
 
 sys.meta_path.insert(0, Refuse())
-import replication.simulation.execute, leader.raft, leaderless.dynamo, leaderless.epaxos
+import replication.running.simulation.execute, leader.raft, leaderless.dynamo, leaderless.epaxos
 """
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr

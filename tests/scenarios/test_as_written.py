@@ -15,7 +15,7 @@ import pytest
 from replication.history import History, Operation, OperationKind, Outcome, Phase
 from replication.plan.scenario import read_scenario
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.levels import sample_sizes
 
 REGIONS = ("north", "south", "east", "west")

@@ -7,7 +7,7 @@ variants with more seeds, use ``tests/support/harness/scenario_seeds.py``.
 import pytest
 
 from replication.analysis.metrics.lookup import metric_value
-from replication.batch.runs import PlannedRun
+from replication.experiments.batch.runs import PlannedRun
 from replication.plan.scenario import make_plan
 from tests.support.harness import shipped_runs
 from tests.support.harness.scenario_seeds import (

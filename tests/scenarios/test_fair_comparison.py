@@ -7,7 +7,7 @@ import pytest
 
 from replication import api
 from replication.analysis.metrics.lookup import format_metric, metric_value
-from replication.batch.runs import PlannedRun
+from replication.experiments.batch.runs import PlannedRun
 from replication.history.files import read_history
 from tests.support.own_scenarios import summary_text
 from tests.support.shortcuts import simulate_each

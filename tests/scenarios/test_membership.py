@@ -11,7 +11,7 @@ from replication.analysis.metrics.lookup import measure_problem, metric_value
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 
 def side_of(name: str, *overrides: str) -> SideFindings:

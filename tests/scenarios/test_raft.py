@@ -7,10 +7,10 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.checker.findings import Verdict
-from replication.fuzz.seeds import find_failure
+from replication.experiments.fuzz.seeds import find_failure
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import SimulationResult, simulate
+from replication.running.simulation.execute import SimulationResult, simulate
 
 RETRIED: dict[str, Any] = {
     "title": "Answers are lost",

@@ -10,7 +10,7 @@ from replication.history import History, Outcome
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.benchmarks.raft_elections import SCENARIO, election_time_ms
 from tests.support.harness.scenario_seeds import leader_expectation_results
 

@@ -10,14 +10,14 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
-from replication.batch.sweeps import expand_variants
+from replication.experiments.batch.sweeps import expand_variants
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.plan.scenario_topics import TOPICS
 from replication.protocol import Family
 from replication.report.pages.summary import main_table
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness import shipped_runs
 
 pytestmark = pytest.mark.long

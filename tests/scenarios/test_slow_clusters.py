@@ -8,7 +8,7 @@ from replication.history import History, Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 pytestmark = pytest.mark.long
 

@@ -5,9 +5,9 @@ from itertools import pairwise
 import pytest
 
 from replication.analysis.metrics.lookup import metric_value
-from replication.batch.options import RunOptions
-from replication.batch.runs import PlannedRun
 from replication.cli.compare import plan_requested_runs
+from replication.experiments.batch.options import RunOptions
+from replication.experiments.batch.runs import PlannedRun
 from replication.plan.load import list_scenarios
 from replication.plan.scenario_topics import TEXTBOOK_TOPICS
 from tests.support.harness import shipped_runs

@@ -39,12 +39,12 @@ from replication.analysis.checks import CHECKS
 from replication.analysis.findings import RunFindings
 from replication.backends.registry import installed_backends, load_backend
 from replication.cli import main
+from replication.experiments.suite.definition.schema import Suite
 from replication.plan.load import list_scenarios, shipped_suites
 from replication.plan.metrics import METRICS
 from replication.plan.model import FaultKind
 from replication.plan.schema.reference import all_reference_tables
 from replication.report.storage.results_db import schema_columns
-from replication.suite.definition.schema import Suite
 from replication.v1.storage_pb2 import DESCRIPTOR
 
 CHECKOUT = Path(replication.__file__).parents[1]

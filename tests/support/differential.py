@@ -15,7 +15,7 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.plan import Plan
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.oracle.fault_draws import Table, draw_fault
 from tests.support.oracle.scenarios import (
     ATTEMPTS_MAX,

@@ -18,7 +18,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.plan.validation.support import check_support
 from replication.protocol import MILLISECOND_NS, Family
-from replication.simulation.execute import require_simulatable
+from replication.running.simulation.execute import require_simulatable
 
 FAULTS = {kind.value: {"kind": kind.value, **kind.spec.example} for kind in FaultKind}
 del FAULTS["clock"], FAULTS["disk"]

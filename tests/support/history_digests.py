@@ -14,7 +14,7 @@ from replication.plan.hardware import (
 )
 from replication.plan.model import FaultKind, PartitionShape, PlannedFault
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.plans import MILLISECOND_NS, make_plan
 
 # Every source of randomness is in use.

@@ -13,9 +13,9 @@ from replication.addons.live.carts import CartTracker, is_cart_plan
 from replication.addons.live.observations import colour_name_of_write
 from replication.addons.live.side import LOG_ENTRIES_MAX
 from replication.backends.registry import load_backend
-from replication.client.requests import split_elements
 from replication.history import OperationKind, Outcome
 from replication.plan.workloads.transfers import OPENING_BALANCE, account_balance
+from replication.running.client.requests import split_elements
 from replication.v1 import event_pb2
 
 MS = 1_000_000

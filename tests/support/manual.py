@@ -22,12 +22,12 @@ from replication.analysis import findings
 from replication.backends import measured
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
-from replication.fuzz import campaign
-from replication.host import store_format
+from replication.experiments.fuzz import campaign
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.load import scenarios_page
 from replication.protocol import Backend, Family
 from replication.report.storage import results_db
+from replication.running.host import store_format
 from tests.support import teaching_parts
 from tests.support.page_outputs import with_current_outputs
 from tests.support.pages import DOCS, table
@@ -110,11 +110,11 @@ def simulate_small_run(runs: Path) -> Path:
 
 def format_rows() -> Iterator[str]:
     from replication.addons.record import runs as record_runs
+    from replication.experiments.built_in.shared import records as page_records
+    from replication.experiments.suite import results
     from replication.history import files
     from replication.lab.definition import catalogue, courses
     from replication.plan import plan
-    from replication.setup_report import records as page_records
-    from replication.suite import results
     from replication.util import ownership
 
     rows = {

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from replication.batch import sweeps
+from replication.experiments.batch import sweeps
 from replication.protocol import Family
 from tests.support import reports
 from tests.support.shortcuts import simulate_each

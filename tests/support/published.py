@@ -27,18 +27,18 @@ from pathlib import Path
 from statistics import median
 
 from replication.analysis.metrics.lookup import find_worst_run
-from replication.overview.page import QuickPage
+from replication.experiments.built_in.overview.page import QuickPage
+from replication.experiments.built_in.shared.storage import read_report
+from replication.experiments.suite.claims import Outcome, judge_claim
+from replication.experiments.suite.definition.load import load_suite
+from replication.experiments.suite.definition.references import Reference, parse_reference
+from replication.experiments.suite.planner.section_filter import find_sections
+from replication.experiments.suite.report.charts import metrics_shown, plan_grid
+from replication.experiments.suite.results import read_results
 from replication.plan.load import find_suite
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.sections.catch_up import catch_up_table
-from replication.setup_report.storage import read_report
-from replication.suite.claims import Outcome, judge_claim
-from replication.suite.definition.load import load_suite
-from replication.suite.definition.references import Reference, parse_reference
-from replication.suite.planner.section_filter import find_sections
-from replication.suite.report.charts import metrics_shown, plan_grid
-from replication.suite.results import read_results
 from tests.benchmarks.rounds import describe_rounds
 from tests.support.page_outputs import execute
 from tests.support.pages import table

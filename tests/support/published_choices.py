@@ -2,8 +2,8 @@
 
 A second table has the ranges in which one more execution is expected to fall. Each line has
 conditions on the results, in the syntax of a suite, and is not published unless every stored
-execution meets them. ``tests/suite/test_choice_conditions.py`` simulates each line with and without
-the conditions that it states to the reader.
+execution meets them. ``tests/experiments/suite/test_choice_conditions.py`` simulates each line with
+and without the conditions that it states to the reader.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,11 +13,15 @@ from itertools import product
 from math import ceil, exp, floor, log, sqrt
 from statistics import mean, median, stdev
 
+from replication.experiments.suite.definition.references import (
+    Reference,
+    parse_condition,
+    parse_reference,
+)
 from replication.plan.metrics import Unit, metric_unit, unit_ns
 from replication.plan.quantity import Quantity
 from replication.report.documents.formats import TIMES_SIGN
 from replication.report.documents.series import RATIO
-from replication.suite.definition.references import Reference, parse_condition, parse_reference
 from replication.wording.amounts import MILLISECOND_NS
 from tests.support.pages import table
 

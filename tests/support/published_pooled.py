@@ -9,11 +9,11 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from replication.experiments.suite.definition.references import parse_condition, parse_reference
+from replication.experiments.suite.results import Results
 from replication.plan.quantity import Quantity, median_of_runs
 from replication.report.documents.series import estimate_metric
 from replication.report.sections.capacity import capacity_notes
-from replication.suite.definition.references import parse_condition, parse_reference
-from replication.suite.results import Results
 from tests.support.pages import table
 from tests.support.published_choices import as_quantity
 

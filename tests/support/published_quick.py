@@ -5,8 +5,8 @@ Nothing is published unless every execution supports the prose next to the table
 
 from collections.abc import Sequence
 
-from replication.overview import answer, rows
-from replication.overview.page import QuickPage
+from replication.experiments.built_in.overview import answer, rows
+from replication.experiments.built_in.overview.page import QuickPage
 from replication.plan.quantity import median_of_runs
 from tests.support.pages import table
 from tests.support.published_pooled import Summary, describe_pooling, format_cell

@@ -30,9 +30,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
 
+from replication.experiments.built_in.shared.storage import read_report
+from replication.experiments.suite.results import read_results
 from replication.report.storage.run_directory import PAGE_FILE, SUITE_FILE
-from replication.setup_report.storage import read_report
-from replication.suite.results import read_results
 from tests.support.paths import ROOT
 from tests.support.published import BENCHMARKS, Execution, publish_measurements
 

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from replication.analysis.analyse import judge_checks
-from replication.batch.execute import Batch
 from replication.checker.view import View
+from replication.experiments.batch.execute import Batch
 
 
 def run_checks(history):

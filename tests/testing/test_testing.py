@@ -18,8 +18,8 @@ from unittest.mock import Mock
 import grpc
 import pytest
 
-from replication.cluster.process import process_state
 from replication.errors import ConfigError, ReplicationError
+from replication.running.cluster.process import process_state
 from replication.testing import Cluster, pool
 from replication.testing.daemon import TemporaryDaemon
 from replication.testing.pool import IDLE_CLUSTERS_MAX, ClusterPool

@@ -17,9 +17,9 @@ from replication.addons.engines.sandbox import processes
 from replication.addons.engines.sandbox.namespaces import AttachedNetwork
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.addons.engines.system import DatabaseCluster
-from replication.cluster.processes import PlannedProcessSystem
 from replication.protocol import Family
-from replication.runner.execute import execute
+from replication.running.cluster.processes import PlannedProcessSystem
+from replication.running.runner.execute import execute
 from replication.system import Evidence, NodeFailed
 from replication.util.tasks import gather_or_cancel, gather_to_completion
 from tests.support.harness.short_runs import assert_no_process_left, short_plan

@@ -20,9 +20,9 @@ from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
     from replication.addons.service.state import ClusterState
-    from replication.cluster.launcher import ClusterSpec
-    from replication.cluster.ports import ClientAccess
     from replication.protocol import Backend
+    from replication.running.cluster.launcher import ClusterSpec
+    from replication.running.cluster.ports import ClientAccess
 
 UP_FOLDER = "up"
 DEFAULT_NODES, DEFAULT_DATABASE_NODES = 5, 3  # default cluster sizes
@@ -193,8 +193,8 @@ def up_command(
     from replication.addons.service.detached import start_protocol_cluster
     from replication.addons.service.state import SPEC_FILE, read_spec
     from replication.backends.registry import backend_path, load_backend
-    from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
+    from replication.running.cluster.launcher import ClusterSpec
 
     definition = load_backend(backend)
     name = name or definition.name.replace(":", "-")
@@ -325,11 +325,11 @@ def _resolve_nodes_and_settings(
 ) -> tuple[int, Any]:
     """Return the node count and settings; those not given are the stored ones, or defaults."""
     from replication.addons.service.state import SPEC_FILE, read_spec
-    from replication.host.config import build_settings
     from replication.plan.load import apply_overrides
     from replication.plan.problems import Problems
     from replication.plan.resolution.backend_settings import read_settings, setting_names
     from replication.plan.resolution.priority import check_priority
+    from replication.running.host.config import build_settings
 
     stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
     if stored is not None and stored.backend.path != path:

@@ -7,7 +7,7 @@ import click
 @click.argument("config", type=click.Path(exists=True, dir_okay=False))
 def node_command(config: str) -> None:
     """Run the node that CONFIG (JSON) describes, until SIGTERM."""
-    from replication.host.main import main
+    from replication.running.host.main import main
 
     raise SystemExit(main(config))
 

@@ -21,7 +21,7 @@ from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
     from replication.addons.service.state import ClusterState
-    from replication.client.operations import Consistency, WriteOptions
+    from replication.running.client.operations import Consistency, WriteOptions
     from replication.store import ReadResult, Store, WriteResult
 
 CONSISTENCY_LEVELS = (
@@ -421,7 +421,7 @@ def _print_write(key: str, result: "WriteResult", options: _Options) -> None:
 
 
 def _json_record(key: str, result: "ReadResult | WriteResult") -> dict[str, Any]:
-    from replication.client.requests import format_dot, to_seen_version
+    from replication.running.client.requests import format_dot, to_seen_version
 
     served = result.response.served
     fields = {field.name: value for field, value in result.response.ListFields()}

@@ -5,7 +5,7 @@ from dataclasses import asdict
 from typing import Any
 
 from replication.addons.service.replicas import ReplicaCopy
-from replication.client.requests import to_seen_version
+from replication.running.client.requests import to_seen_version
 from replication.v1 import storage_pb2
 
 _VALUE_CHARACTERS_MAX = 24  # JSON has the whole value

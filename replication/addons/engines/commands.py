@@ -12,8 +12,8 @@ from types import MappingProxyType
 from typing import Any
 
 from replication.addons.engines.sandbox.environment import clean_environment
-from replication.cluster.cpu_contention import process_tree
-from replication.cluster.process import process_state
+from replication.running.cluster.cpu_contention import process_tree
+from replication.running.cluster.process import process_state
 from replication.util.tasks import await_to_completion
 
 POLL_S = 0.001

@@ -14,9 +14,9 @@ from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
 from replication.addons.engines.tasks import BackgroundTasks
 from replication.addons.engines.transaction import Transaction
-from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import Conflict, Indefinite, InvalidRequest, OperationError, Unreachable
 from replication.protocol import KeyRequest, NodeId, StorageResponse
+from replication.running.client.attempts import Attempt, AttemptSink
 from replication.v1 import control_pb2, storage_pb2
 
 VALUE_MISMATCH_MESSAGE = "the key has a different value"

@@ -4,16 +4,16 @@ from dataclasses import replace
 from pathlib import Path
 
 from replication.addons.engines.system import PREFIX, DatabaseCluster
-from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.host.timers import TimerfdClock
 from replication.plan.plan import Plan
 from replication.plan.workloads.operations import named_rng
 from replication.protocol import Family
+from replication.running.cluster.cpu_contention import CpuContentionMonitor
+from replication.running.host.timers import TimerfdClock
 from replication.system import SystemObservations
 
 
 class ReusedCluster(DatabaseCluster):
-    """A database cluster as a ``replication.cluster.reuse.ReusableSystem``."""
+    """A database cluster as a ``replication.running.cluster.reuse.ReusableSystem``."""
 
     def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
         rng = named_rng(plan.seed, "wires", family.value)

@@ -11,11 +11,11 @@ from replication.addons.engines.sandbox.namespaces import enable_loopback, isola
 from replication.addons.engines.system import DatabaseCluster
 from replication.addons.engines.transaction import TransferMode
 from replication.backends.registry import load_backend
-from replication.cluster import driver
 from replication.plan.plan import Plan
 from replication.plan.workloads.operations import named_rng
 from replication.plan.workloads.transfers import TransferWorkload
 from replication.protocol import Family
+from replication.running.cluster import driver
 from replication.system import System
 
 

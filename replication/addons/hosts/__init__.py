@@ -3,7 +3,7 @@
     discovery     finds one worker on each machine, and prepares it
     connectivity  checks that no firewall separates the machines
     worker        what runs in a worker: it starts, signals and stops ordinary node processes
-    remote        the same as a ``replication.cluster.machine.Machine``, seen from the command
+    remote        the same as a ``running.cluster.machine.Machine``, seen from the command
     clocks        maps another machine's clocks to this one's
     system        such a cluster as a ``replication.system.System``
 

@@ -9,8 +9,8 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
-from replication.host.timers import read_clocks
 from replication.protocol import Instant
+from replication.running.host.timers import read_clocks
 
 EXCHANGES_MIN = 3  # the first one may have to connect
 MEASUREMENT_NS = 30_000_000  # further exchanges are made until this time has passed

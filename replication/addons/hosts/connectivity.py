@@ -7,10 +7,10 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from replication.batch.dask_cluster import run_on_workers
-from replication.client.grpc_client import is_listening
 from replication.errors import ConfigError
-from replication.host.config import join_address
+from replication.experiments.batch.dask_cluster import run_on_workers
+from replication.running.client.grpc_client import is_listening
+from replication.running.host.config import join_address
 
 CONNECT_TIMEOUT_S = 5.0  # long enough for two retransmissions of a lost SYN
 LISTEN_S = 30.0  # then a test port closes, even if the command has died

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Sequence
 
 from replication.addons.hosts.connectivity import require_connectivity
 from replication.backends.registry import load_backend
-from replication.batch.dask_cluster import dask_client, list_workers, run_on_workers
 from replication.errors import ConfigError
+from replication.experiments.batch.dask_cluster import dask_client, list_workers, run_on_workers
 from replication.plan.plan import Plan
 from replication.protocol import Family
 from replication.util.portability import require_linux

@@ -23,11 +23,11 @@ from replication.addons.hosts.worker import (
     Reply,
     round_trip_ns,
 )
-from replication.cluster.launcher import ClusterSpec
-from replication.cluster.machine import NodeAddresses, ProcessStatus
 from replication.history import HostReport, MachineReport
-from replication.host.config import NodeConfig
 from replication.protocol import NodeId
+from replication.running.cluster.launcher import ClusterSpec
+from replication.running.cluster.machine import NodeAddresses, ProcessStatus
+from replication.running.host.config import NodeConfig
 from replication.system import Evidence, NodeFailed
 
 CONNECT_TIMEOUT_S = 3.0
@@ -42,7 +42,7 @@ def open_connections() -> ConnectionPool:
 
 
 class RemoteMachine:
-    """A ``replication.cluster.machine.Machine`` behind the Dask worker at ``address``.
+    """A ``replication.running.cluster.machine.Machine`` behind the Dask worker at ``address``.
 
     If the worker is lost, ``failure`` says so, and every call raises NodeFailed. ``stop`` copies
     the nodes' logs into the cluster's folder.

@@ -6,10 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from replication.addons.hosts.remote import RemoteMachine, open_connections
-from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.processes import ProcessSystem, planned_spec
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
+from replication.running.cluster.cpu_contention import CpuContentionMonitor
+from replication.running.cluster.processes import ProcessSystem, planned_spec
 from replication.system import NodeFailed, SystemObservations
 from replication.util.tasks import gather_to_completion
 

@@ -17,21 +17,21 @@ from statistics import median_low
 from tempfile import mkdtemp
 from typing import Any
 
-from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.machine import LocalMachine, NodeAddresses, ProcessStatus
-from replication.cluster.ports import ClientAccess, new_socket
-from replication.cluster.process import LOG_FILE
-from replication.cluster.processes import measure_fdatasync
 from replication.history import MachineReport
-from replication.host.config import (
+from replication.protocol import NodeId
+from replication.running.cluster.cpu_contention import CpuContentionMonitor
+from replication.running.cluster.machine import LocalMachine, NodeAddresses, ProcessStatus
+from replication.running.cluster.ports import ClientAccess, new_socket
+from replication.running.cluster.process import LOG_FILE
+from replication.running.cluster.processes import measure_fdatasync
+from replication.running.host.config import (
     ARRIVALS_FILE,
     EVENTS_FILE,
     PROGRESS_FILE,
     NodeConfig,
     split_address,
 )
-from replication.host.timers import read_clocks
-from replication.protocol import NodeId
+from replication.running.host.timers import read_clocks
 from replication.system import NodeFailed
 from replication.util.portability import require_open_files, usable_cores
 

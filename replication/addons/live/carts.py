@@ -7,11 +7,11 @@ from functools import reduce
 from operator import or_
 from typing import Any
 
-from replication.client.requests import split_elements
 from replication.history import NodeEvent
 from replication.plan.model import Update
 from replication.plan.plan import Plan
 from replication.protocol import NodeId, RequestBody
+from replication.running.client.requests import split_elements
 from replication.v1 import storage_pb2
 from replication.wording.phrases import join_names
 

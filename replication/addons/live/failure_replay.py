@@ -36,7 +36,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, Core, Family
 from replication.replica import ReplicaCore
-from replication.simulation.printing import StateFormatter
+from replication.running.simulation.printing import StateFormatter
 
 FINE_NS = MILLISECOND_NS // 10  # sampling interval near a step
 NEAR_NS = MILLISECOND_NS

@@ -13,7 +13,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.plan.validation.model_limits import require_modelled
 from replication.protocol import Family
-from replication.simulation.execute import require_simulatable
+from replication.running.simulation.execute import require_simulatable
 
 FREE_PLAY_SCENARIO = "steady"  # has no faults: the user injects them
 FREE_PLAY_SETTINGS = ("leaderless.dynamo.quorum=sloppy",)

@@ -15,12 +15,12 @@ from replication.addons.live.accounts import EXPECTED_TOTAL, BalanceTracker
 from replication.addons.live.carts import CartTracker
 from replication.addons.live.commands import UserRequest
 from replication.addons.live.losses import LossDetector
-from replication.client.probes import PROBE_PREFIX
 from replication.errors import Conflict
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import FaultScope, fault_spec
 from replication.protocol import NodeId, StorageRequest, request_keys
-from replication.runner.without_probes import contents_without_probes
+from replication.running.client.probes import PROBE_PREFIX
+from replication.running.runner.without_probes import contents_without_probes
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.wording import phrases
 

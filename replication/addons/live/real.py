@@ -32,11 +32,11 @@ from replication.addons.live.simulation import adapt_for_viewing
 from replication.addons.service.state import ClusterState, read_spec
 from replication.errors import ConfigError
 from replication.history import OperationKind
-from replication.host.timers import TimerfdClock
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.plan import Plan
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival, Spacing
 from replication.protocol import Family
+from replication.running.host.timers import TimerfdClock
 from replication.util.tasks import gather_to_completion
 
 DISPLAY_LAG_NS = 400_000_000  # the page lags by this much, so that facts arrive in order

@@ -27,20 +27,20 @@ from replication.addons.service.detached import query_processes, run_fault_actio
 from replication.addons.service.messages import Action
 from replication.addons.service.state import ClusterState, read_state
 from replication.backends.registry import load_backend
-from replication.client.attempts import Attempt, AttemptSink
-from replication.client.grpc_client import Pipelines
-from replication.cluster.control import ControlClient
-from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.processes import parse_events
 from replication.history import NodeEvent, Phase
-from replication.host.config import EVENTS_FILE
-from replication.host.log_files import LogFollower
-from replication.host.timers import TimerfdClock
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
-from replication.runner.load import LoadDriver, LoadWindow, workload_sessions
+from replication.running.client.attempts import Attempt, AttemptSink
+from replication.running.client.grpc_client import Pipelines
+from replication.running.cluster.control import ControlClient
+from replication.running.cluster.cpu_contention import CpuContentionMonitor
+from replication.running.cluster.processes import parse_events
+from replication.running.host.config import EVENTS_FILE
+from replication.running.host.log_files import LogFollower
+from replication.running.host.timers import TimerfdClock
+from replication.running.runner.load import LoadDriver, LoadWindow, workload_sessions
 from replication.system import Connection, NoAnswer
 
 POLL_INTERVAL_NS = 100_000_000  # interval between polls of the nodes

@@ -19,8 +19,6 @@ from replication.addons.live.observations import (
     InspectableVotingCore,
 )
 from replication.addons.live.user_client import UserClients
-from replication.client.attempts import Attempt, AttemptSink
-from replication.client.probes import PROBE_PREFIX
 from replication.errors import OperationError
 from replication.history import NodeEvent
 from replication.node.events import event_record
@@ -29,11 +27,13 @@ from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Core, Family, NodeId, RequestBody, request_keys
-from replication.runner.execute import SideRun as Execution
-from replication.simulation.cluster import VirtualCluster
-from replication.simulation.execute import make_world
-from replication.simulation.invariants import Result
-from replication.simulation.loop import VirtualLoop
+from replication.running.client.attempts import Attempt, AttemptSink
+from replication.running.client.probes import PROBE_PREFIX
+from replication.running.runner.execute import SideRun as Execution
+from replication.running.simulation.cluster import VirtualCluster
+from replication.running.simulation.execute import make_world
+from replication.running.simulation.invariants import Result
+from replication.running.simulation.loop import VirtualLoop
 from replication.v1 import control_pb2
 
 START_STEP_NS = 1_000_000

@@ -19,17 +19,17 @@ from typing import Any, Protocol
 
 from replication.addons.live.commands import USER_KEY_PREFIX, UserRequest
 from replication.addons.live.observations import FactEmitter, key_label
-from replication.client.attempts import Attempt, AttemptSink
-from replication.client.requests import CausalContext
-from replication.client.routing import Topology
-from replication.client.session import Session
 from replication.errors import LeadershipLost, NotLeader, Unreachable
 from replication.history import Operation, OperationKind, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
 from replication.promises import Promises
 from replication.protocol import Family, NodeId
-from replication.runner.load import LoadDriver, LoadWindow
+from replication.running.client.attempts import Attempt, AttemptSink
+from replication.running.client.requests import CausalContext
+from replication.running.client.routing import Topology
+from replication.running.client.session import Session
+from replication.running.runner.load import LoadDriver, LoadWindow
 from replication.system import Clock, Connection
 
 # A retry needs this fraction of the timeout to be left. A later one would still be in flight at the
@@ -123,7 +123,7 @@ class UserClients:
 
 
 class _Location:
-    """The cluster as a client at ``home`` reaches it (``replication.runner.load.LoadTarget``)."""
+    """The cluster as a client at ``home`` reaches it (``running.runner.load.LoadTarget``)."""
 
     def __init__(self, cluster: UserCluster, home: NodeId, timeout_ns: int) -> None:
         self.clock = cluster.clock

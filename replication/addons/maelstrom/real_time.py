@@ -3,11 +3,11 @@
 from collections.abc import Mapping
 from pathlib import Path
 
-from replication.cluster.event_loop import run_until_signal
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.runner.execute import SideRun, execute
+from replication.running.cluster.event_loop import run_until_signal
+from replication.running.runner.execute import SideRun, execute
 from replication.system import BackendSystem
 from replication.util.portability import require_open_files
 

@@ -18,17 +18,17 @@ from replication.addons.maelstrom.process import Message, ReplicaProcess
 from replication.addons.maelstrom.requests import CLIENT, RequestClient
 from replication.addons.maelstrom.workloads import Broadcast, LinKv, Workload
 from replication.backends.registry import load_backend
-from replication.client.attempts import AttemptSink
-from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.links import ClientLink, ClientLinks
 from replication.errors import InvalidRequest, OperationError
 from replication.history import NodeEvent, OperationKind
-from replication.host.timers import TimerfdClock
 from replication.node.events import event_record
 from replication.plan.model import ClockFault, FaultKind, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.workloads.operations import GeneratedWorkload, named_rng
 from replication.protocol import Family, NodeId
+from replication.running.client.attempts import AttemptSink
+from replication.running.cluster.cpu_contention import CpuContentionMonitor
+from replication.running.cluster.links import ClientLink, ClientLinks
+from replication.running.host.timers import TimerfdClock
 from replication.system import (
     DiskCounts,
     DiskState,

@@ -12,10 +12,10 @@ from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
 from replication.addons.engines.kv_adapter import Store, key_contents
 from replication.addons.maelstrom.requests import PreconditionFailed, RequestClient
-from replication.client.probes import PROBE_PREFIX
-from replication.client.requests import SEPARATOR
 from replication.errors import Indefinite, InvalidRequest, NotLeader
 from replication.protocol import NodeId
+from replication.running.client.probes import PROBE_PREFIX
+from replication.running.client.requests import SEPARATOR
 from replication.util.tasks import gather_to_completion
 from replication.v1 import control_pb2, storage_pb2
 

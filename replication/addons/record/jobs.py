@@ -13,9 +13,9 @@ from replication.addons.record.recount import recount
 from replication.addons.record.runs import Run, RunKey, parse_release
 from replication.analysis.findings import METRIC_DEFINITIONS, RunFindings, SideFindings, Verdict
 from replication.analysis.metrics.lookup import metric_value
-from replication.batch.execute import Batch
-from replication.batch.runs import PlannedRun, load_scenario
 from replication.errors import ReplicationError
+from replication.experiments.batch.execute import Batch
+from replication.experiments.batch.runs import PlannedRun, load_scenario
 from replication.plan.plan import Plan
 from replication.version import describe_version
 

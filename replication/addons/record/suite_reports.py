@@ -10,9 +10,9 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
+from replication.experiments.suite.stored_report import StoredReport
 from replication.report.documents.html import enable_links
 from replication.report.storage.run_directory import PAGE, SUITE_FILE
-from replication.suite.stored_report import StoredReport
 from replication.util.module_path import child_environment
 
 _PAGE_LINK = re.compile(r'href="([^":#?]+\.html)[#?"]')

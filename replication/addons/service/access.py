@@ -9,9 +9,9 @@ from collections.abc import Callable
 from ipaddress import ip_address
 from pathlib import Path
 
-from replication.cluster.ports import ClientAccess, new_socket
 from replication.errors import ConfigError
-from replication.host.config import LOOPBACK
+from replication.running.cluster.ports import ClientAccess, new_socket
+from replication.running.host.config import LOOPBACK
 
 TOKEN_FILE = "token"
 PORT_MAX = 65_535

@@ -19,11 +19,11 @@ from replication.addons.service.replica_faults import ReplicaFaults
 from replication.addons.service.targets import Targets
 from replication.addons.service.timeline import Timeline
 from replication.addons.service.wire.pattern import Pattern
-from replication.client.attempts import Attempt
 from replication.errors import ConfigError
 from replication.node.messages import pack_result
 from replication.plan.fault_kinds import fault_spec
 from replication.protocol import MILLISECOND_NS, NodeId
+from replication.running.client.attempts import Attempt
 from replication.system import NodeFailed
 from replication.v1 import event_pb2, storage_pb2
 

@@ -9,9 +9,9 @@ from typing import Protocol
 
 from replication.addons.engines.engine import Engine
 from replication.addons.service.messages import ProcessInfo
-from replication.client.attempts import Attempt
 from replication.errors import OperationError
 from replication.protocol import NodeId, StorageResponse
+from replication.running.client.attempts import Attempt
 from replication.system import System
 from replication.v1 import control_pb2, event_pb2
 

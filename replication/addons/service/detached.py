@@ -33,16 +33,16 @@ from replication.addons.service.state import (
     write_spec,
 )
 from replication.backends.registry import load_backend
-from replication.client.channels import Channels
-from replication.client.driver import Driver, Rpc
-from replication.cluster.launcher import ClusterSpec
-from replication.cluster.ports import ClientAccess
-from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
 from replication.errors import ConfigError, Unreachable
-from replication.host.config import CONFIG_FILE
 from replication.node.messages import unpack_result, wrap_request
 from replication.plan.model import Route
 from replication.protocol import MILLISECOND_NS, Family, NodeId
+from replication.running.client.channels import Channels
+from replication.running.client.driver import Driver, Rpc
+from replication.running.cluster.launcher import ClusterSpec
+from replication.running.cluster.ports import ClientAccess
+from replication.running.cluster.process import LOG_FILE as NODE_LOG_FILE
+from replication.running.host.config import CONFIG_FILE
 from replication.store import Store
 from replication.system import NodeFailed
 from replication.util.portability import require_linux, require_open_files

@@ -11,11 +11,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from replication.addons.service.state import LOG_FILE as DAEMON_LOG_FILE
-from replication.cluster.process import LOG_FILE
 from replication.errors import ConfigError
-from replication.host.config import ARRIVALS_FILE, CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
-from replication.host.log_files import trim_log
 from replication.protocol import NodeId
+from replication.running.cluster.process import LOG_FILE
+from replication.running.host.config import ARRIVALS_FILE, CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
+from replication.running.host.log_files import trim_log
 from replication.util.ownership import OutputFolder, is_real_file, is_real_folder, require_own
 
 

@@ -10,9 +10,9 @@ from google.protobuf.json_format import MessageToDict
 from replication.addons.service.addresses import Addresses
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.messages import LEADER, READER
-from replication.client.command import role_name
-from replication.host.config import split_address
 from replication.protocol import NodeId
+from replication.running.client.command import role_name
+from replication.running.host.config import split_address
 from replication.v1 import control_pb2, event_pb2
 
 WAIT_POLL_INTERVAL_S = 0.05

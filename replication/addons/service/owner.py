@@ -17,7 +17,7 @@ import msgspec
 from replication.addons.service import launcher
 from replication.addons.service.messages import Reply, encode_message, error_reply
 from replication.errors import ConfigError, ReplicationError
-from replication.host.pidfd import open_pidfd
+from replication.running.host.pidfd import open_pidfd
 from replication.testing.daemon import PROTOCOL_VERSION
 
 

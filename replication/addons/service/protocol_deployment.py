@@ -10,14 +10,14 @@ from replication.addons.service.deployment import DeploymentTraits, role_from_st
 from replication.addons.service.messages import DaemonConfig, ProcessInfo
 from replication.addons.service.state import read_spec, read_state
 from replication.backends.registry import load_backend
-from replication.client.attempts import Attempt
-from replication.cluster.launcher import not_ready_reason
-from replication.cluster.pausing import is_stopped
-from replication.cluster.process import LOG_FILE, has_exited
-from replication.cluster.processes import ProcessSystem
 from replication.errors import ConfigError, OperationError
-from replication.host.config import CONFIG_FILE
 from replication.protocol import NodeId, StorageResponse
+from replication.running.client.attempts import Attempt
+from replication.running.cluster.launcher import not_ready_reason
+from replication.running.cluster.pausing import is_stopped
+from replication.running.cluster.process import LOG_FILE, has_exited
+from replication.running.cluster.processes import ProcessSystem
+from replication.running.host.config import CONFIG_FILE
 from replication.util.ownership import is_real_folder
 from replication.util.tasks import gather_to_completion
 from replication.v1 import control_pb2, event_pb2

@@ -5,10 +5,10 @@ from collections.abc import Iterable, Sequence
 from replication.addons.service.client_faults import parse_delay_ns
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.timeline import Timeline
-from replication.client.command import transfer_leadership_request
 from replication.errors import ConfigError, InvalidRequest
 from replication.plan.units import duration_text
 from replication.protocol import NodeId
+from replication.running.client.command import transfer_leadership_request
 
 TRANSFER_TIMEOUT_S = 10.0
 

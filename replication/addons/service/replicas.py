@@ -8,9 +8,9 @@ from typing import Literal
 from replication.addons.service.detached import query_processes
 from replication.addons.service.messages import ProcessInfo
 from replication.addons.service.state import ClusterState
-from replication.cluster.control import ControlCallFailed, ControlClient
 from replication.errors import ConfigError
 from replication.protocol import NodeId
+from replication.running.cluster.control import ControlCallFailed, ControlClient
 from replication.v1 import control_pb2
 
 

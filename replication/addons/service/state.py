@@ -21,14 +21,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from replication.errors import ConfigError, check_format
-from replication.host.procfs import has_exited, process_stat
 from replication.node.knobs import stated_settings
 from replication.promises import Family
+from replication.running.host.procfs import has_exited, process_stat
 from replication.testing.daemon import PROTOCOL_VERSION
 
 if TYPE_CHECKING:  # slow to import, and ``fault`` and ``status`` need neither
-    from replication.cluster.launcher import ClusterSpec
     from replication.protocol import NodeId
+    from replication.running.cluster.launcher import ClusterSpec
 
 SPEC_FILE = "spec.json"
 SPEC_FORMAT = 1
@@ -115,10 +115,10 @@ def read_spec(folder: Path, *, with_token: bool = False) -> "ClusterSpec":
     """Return the spec of the cluster in ``folder``; raise ConfigError when it cannot be read."""
     from replication.addons.service.access import read_token
     from replication.backends.registry import load_backend
-    from replication.cluster.launcher import ClusterSpec
-    from replication.cluster.ports import ClientAccess
-    from replication.host.config import build_settings
     from replication.plan.model import BackendChoice
+    from replication.running.cluster.launcher import ClusterSpec
+    from replication.running.cluster.ports import ClientAccess
+    from replication.running.host.config import build_settings
 
     path = folder / SPEC_FILE
     try:

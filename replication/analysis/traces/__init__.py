@@ -1,8 +1,8 @@
 """Selects the few events of a history that show a mechanism at work, such as a failover.
 
 Each module looks for one example in what the run recorded. It infers nothing from the scenario's
-faults or settings, so an event is true or absent. ``replication.trace`` explains violations, for
-which it replays the run.
+faults or settings, so an event is true or absent. ``replication.experiments.replay`` explains
+violations, for which it replays the run.
 """
 
 from collections.abc import Callable

@@ -12,6 +12,13 @@ from typing import Any
 
 import msgspec
 
+from replication.experiments.replay.focus import (
+    candidate_focuses,
+    focus_on_rule_violation,
+    witness_operations,
+)
+from replication.experiments.replay.replay import replay_and_trace
+from replication.experiments.replay.selection import TraceFocus
 from replication.history import Operation
 from replication.history.files import write_history
 from replication.history.steps import Trace, without_marks
@@ -44,11 +51,8 @@ from replication.protocol import Family
 from replication.report.charts.trace import trace_page
 from replication.report.storage import run_directory
 from replication.report.storage.jobs import using_run
-from replication.simulation.execute import simulate
-from replication.simulation.recording import Recorder
-from replication.trace.focus import candidate_focuses, focus_on_rule_violation, witness_operations
-from replication.trace.replay import replay_and_trace
-from replication.trace.selection import TraceFocus
+from replication.running.simulation.execute import simulate
+from replication.running.simulation.recording import Recorder
 from replication.util.ownership import OutputFolder, writable_path
 
 STEPS_MAX = 30_000  # recorded for a run that does not terminate

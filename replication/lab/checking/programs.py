@@ -21,7 +21,7 @@ from replication.lab.definition.check_files import starter_backend
 from replication.lab.student_code.sandboxed_runs import PRINTED_MAX
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.sides import execute_sides
+from replication.running.simulation.sides import execute_sides
 
 OVERLOAD_HINT = (
     "The machine was overloaded, and external programs run in real time. Run the check again."

@@ -18,7 +18,7 @@ from replication.lab.scripted import TRACE_PREFIX
 from replication.lab.student_code.sandboxed_runs import ErrorResponse, ReplicaHost, StepOutput
 from replication.lab.system_model import OUTAGE_MS, OUTAGE_TEXT
 from replication.protocol import MILLISECOND_NS
-from replication.simulation.printing import StateFormatter, state_changes
+from replication.running.simulation.printing import StateFormatter, state_changes
 from replication.wording.amounts import format_duration_ns
 from replication.wording.error_location import format_error_location
 

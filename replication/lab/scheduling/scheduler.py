@@ -39,7 +39,7 @@ from replication.lab.student_code.sandboxed_runs import (
 )
 from replication.lab.system_model import BRIEF_MS, OUTAGE_MS
 from replication.protocol import MILLISECOND_NS, SECOND_NS
-from replication.simulation.loop import hang_watchdog
+from replication.running.simulation.loop import hang_watchdog
 
 TIMER_WAIT_NS = SECOND_NS  # a later timer is mostly a request's deadline, and is seldom awaited
 JUMP_MIN_NS = 600 * MILLISECOND_NS  # an election timeout, which a replica may check periodically

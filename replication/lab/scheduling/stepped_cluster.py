@@ -21,7 +21,7 @@ from replication.lab.system_model import REACTION_MS, Freedom
 from replication.plan.hardware import DiskSettings
 from replication.protocol import MILLISECOND_NS, SECOND_NS
 from replication.replica import ReplicaCore, pack
-from replication.simulation.disk import Disk
+from replication.running.simulation.disk import Disk
 from replication.v1 import storage_pb2
 
 START_NS = 10_000 * SECOND_NS  # far above 0, so that no clock is negative after a step back

@@ -10,5 +10,5 @@
     denominators  what a count or a percentage is a part of
     tables        tables of metrics over series
 
-Reports and ``replication.suite`` build their documents from these blocks.
+Reports and ``replication.experiments.suite`` build their documents from these blocks.
 """

@@ -9,9 +9,9 @@ import pytest
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from replication import ConfigError, connect
-from replication.cluster.ports import ClientAccess
 from replication.errors import Unreachable
-from replication.host.config import split_address
+from replication.running.cluster.ports import ClientAccess
+from replication.running.host.config import split_address
 from replication.v1 import control_pb2, control_pb2_grpc, storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import Shell, cluster
 

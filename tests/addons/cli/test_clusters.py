@@ -7,7 +7,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from replication.host.config import REDIRECT_METADATA
+from replication.running.host.config import REDIRECT_METADATA
 from replication.v1 import storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import Shell
 from tests.support.paths import ROOT

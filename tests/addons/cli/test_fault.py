@@ -11,7 +11,7 @@ import pytest
 from replication.addons.cli.status import poll_statuses
 from replication.addons.service.state import list_states
 from replication.cli.exit_codes import ExitCode
-from replication.cluster.process import process_state
+from replication.running.cluster.process import process_state
 from tests.support.harness.shell import Shell, cluster
 
 pytestmark = [pytest.mark.processes, pytest.mark.long]

@@ -11,7 +11,7 @@ import pytest
 from replication.addons.cli.replica_table import json_record, table_lines
 from replication.addons.service.replicas import ReplicaCopy
 from replication.cli.exit_codes import ExitCode
-from replication.host.contents import inspect_key
+from replication.running.host.contents import inspect_key
 from replication.v1.control_pb2 import InspectKeyResponse, KeyContents
 from replication.v1.storage_pb2 import Dot, Version, WriteId
 from tests.support.harness.shell import Shell, cluster

@@ -50,7 +50,7 @@ from replication.errors import ConfigError
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.storage import run_directory
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.advice_sample import (
     THREE_CONTINENTS,
     advice_for,

@@ -12,7 +12,7 @@ from replication.addons.decide.trials import PARTITION, Trial, scenario_tables, 
 from replication.analysis.analyse import analyse
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.advice_sample import fake_trials
 
 # The best region for the leader is not the first one.

@@ -16,7 +16,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.scenario import read_scenario
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.advice_sample import (
     THREE_CONTINENTS,
     design_of,

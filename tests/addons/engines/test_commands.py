@@ -11,8 +11,8 @@ import uvloop
 from replication.addons.engines.commands import run_subprocess
 from replication.addons.engines.host import CommandFailed, Host
 from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
-from replication.cluster.cpu_contention import process_tree
-from replication.cluster.process import has_exited, process_state
+from replication.running.cluster.cpu_contention import process_tree
+from replication.running.cluster.process import has_exited, process_state
 from replication.system import NodeFailed
 
 

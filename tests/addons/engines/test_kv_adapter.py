@@ -10,9 +10,9 @@ from replication.addons.engines.engine import Engine, StoredValue
 from replication.addons.engines.host import Host
 from replication.addons.engines.kv_adapter import KvAdapter, decode_version, encode_with_write_id
 from replication.addons.engines.package import Package
-from replication.client.attempts import Attempt
 from replication.errors import Conflict, Indefinite, NotLeader, OperationError, Unreachable
 from replication.protocol import StorageRequest, StorageResponse
+from replication.running.client.attempts import Attempt
 from replication.v1 import control_pb2, storage_pb2
 
 

@@ -13,9 +13,9 @@ from replication.addons.engines.host import Host
 from replication.addons.engines.sandbox import processes
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.analysis.findings import RunFindings
-from replication.cluster.execute import create_system
-from replication.cluster.process import process_state
 from replication.protocol import Family
+from replication.running.cluster.execute import create_system
+from replication.running.cluster.process import process_state
 
 LEADER = (Family.LEADER,)
 

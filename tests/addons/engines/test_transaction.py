@@ -16,14 +16,14 @@ from replication.addons.engines.open_transactions import (
     ReadResults,
 )
 from replication.addons.engines.transaction import Isolation, Transaction, TransferMode
-from replication.client.attempts import Attempt
-from replication.client.routing import Topology
-from replication.client.session import FinishedOperation, Session, Step
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.history import OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
+from replication.running.client.attempts import Attempt
+from replication.running.client.routing import Topology
+from replication.running.client.session import FinishedOperation, Session, Step
 from replication.v1 import storage_pb2
 from tests.support.harness.databases import running_database
 

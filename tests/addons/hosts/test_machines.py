@@ -13,15 +13,15 @@ import numpy as np
 import pytest
 
 from replication.addons.hosts.discovery import find_hosts
-from replication.batch import digests
 from replication.checker.findings import Verdict
+from replication.experiments.batch import digests
+from replication.experiments.suite.results import read_results
+from replication.experiments.suite.setup_report import SetupReport
 from replication.history.files import read_history
-from replication.host.authentication import CHALLENGE_BYTES, peer_proof
-from replication.host.config import NodeConfig
 from replication.report.labels.commands import simulate_command
 from replication.report.storage.run_directory import RUNS, read_findings
-from replication.suite.results import read_results
-from replication.suite.setup_report import SetupReport
+from replication.running.host.authentication import CHALLENGE_BYTES, peer_proof
+from replication.running.host.config import NodeConfig
 from replication.v1 import control_pb2, control_pb2_grpc, peer_pb2, storage_pb2, storage_pb2_grpc
 from tests.support.harness.machines import (
     SCHEDULER,

@@ -5,15 +5,15 @@ from dataclasses import replace
 import pytest
 
 from replication.analysis.analyse import analyse
+from replication.experiments.suite.conditions import Truth, evaluate
+from replication.experiments.suite.planner.suite_plan import plan_cases
+from replication.experiments.suite.results import read_results
+from replication.experiments.suite.user_setup.request import Request
 from replication.history import DriverReport, HostReport, MachineReport
 from replication.history.files import read_history
 from replication.report.documents.html import to_html
 from replication.report.documents.model import Document
 from replication.report.notes.hosts import describe_hosts, host_blocks
-from replication.suite.conditions import Truth, evaluate
-from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.results import read_results
-from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import invoke, write_suite
 from tests.support.harness.suites import shipped_suite
 

@@ -47,7 +47,7 @@ def browser(chromium: Any) -> Iterator[Any]:
 def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Any]]:
     """A running Raft and a running Dynamo cluster, each with three nodes."""
     from replication.addons.service.detached import start_protocol_cluster, stop_cluster
-    from replication.cluster.launcher import ClusterSpec
+    from replication.running.cluster.launcher import ClusterSpec
 
     root = tmp_path_factory.mktemp("project") / "runs" / "up"  # as `replication up` does
     root.mkdir(parents=True)

@@ -27,7 +27,7 @@ from replication.addons.live.simulation import MESSAGE_DELAY_NS, SimulatedSessio
 from replication.addons.service.state import ClusterState
 from replication.errors import ConfigError
 from replication.protocol import Family
-from replication.simulation.node import VirtualNode
+from replication.running.simulation.node import VirtualNode
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.long

@@ -15,7 +15,7 @@ from replication.checker.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase, SeenVersion
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 SIDES = ("leader", "leaderless")
 MS = 1_000_000

@@ -17,11 +17,11 @@ import pytest
 from replication import api
 from replication.addons.engines.sandbox import namespaces
 from replication.addons.service.state import list_states
-from replication.cluster.cpu_contention import process_tree
-from replication.cluster.processes import PlannedProcessSystem
 from replication.errors import ConfigError
-from replication.host.config import CONFIG_FILE, NodeConfig, split_address
 from replication.protocol import Family
+from replication.running.cluster.cpu_contention import process_tree
+from replication.running.cluster.processes import PlannedProcessSystem
+from replication.running.host.config import CONFIG_FILE, NodeConfig, split_address
 from replication.testing import Cluster
 from replication.v1 import storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import cluster

@@ -31,13 +31,13 @@ from replication.addons.service.state import (
     read_state,
 )
 from replication.backends.registry import load_backend
-from replication.cluster.control import ControlClient
-from replication.cluster.launcher import ClusterSpec
-from replication.cluster.process import process_state
 from replication.errors import ConfigError
-from replication.host.log_files import LOG_BYTES_MAX
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
+from replication.running.cluster.control import ControlClient
+from replication.running.cluster.launcher import ClusterSpec
+from replication.running.cluster.process import process_state
+from replication.running.host.log_files import LOG_BYTES_MAX
 from replication.system import NodeFailed
 from tests.support.harness.host_cluster import eventually
 

@@ -13,9 +13,9 @@ from replication.analysis.checks.elements import (
 )
 from replication.analysis.headline.compose import build_headline
 from replication.checker.findings import Verdict
-from replication.client.requests import apply_update
 from replication.history import History, Outcome, SeenVersion
 from replication.plan.model import Update
+from replication.running.client.requests import apply_update
 from tests.support.histories import FAIL, OK, UNKNOWN, Script, valid_leaderless, valid_register
 from tests.support.levels import sample_sizes
 

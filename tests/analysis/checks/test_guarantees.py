@@ -12,7 +12,7 @@ from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.charts.grid import Column, Row, value_cells
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.made_results import made_results
 from tests.support.histories import REGISTER, SIBLINGS, SWAP, Script
 from tests.support.shortcuts import run_checks

@@ -12,14 +12,14 @@ from replication.analysis.explain import explain
 from replication.analysis.metrics.data.discards import discarded_writes
 from replication.checker.view import View
 from replication.cli import main
+from replication.experiments.replay.focus import focus_on_witness
+from replication.experiments.replay.replay import replay_and_trace
 from replication.history import History
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
-from replication.simulation.recording import Recorder
-from replication.trace.focus import focus_on_witness
-from replication.trace.replay import replay_and_trace
+from replication.running.simulation.execute import simulate
+from replication.running.simulation.recording import Recorder
 
 SHORT = ["run.warmup=0s", "run.duration=1.5s", "run.settle=1s", "workload.keys.count=2"]
 PARTITION = (

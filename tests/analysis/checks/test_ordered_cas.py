@@ -5,7 +5,7 @@ import pytest
 from leaderless.dynamo import compare_and_set
 from replication.analysis.analyse import analyse
 from replication.plan.scenario import read_scenario
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 UPDATES = {"read_before_write": True, "mix": {"put": 1.0}, "update": "compare-and-set"}
 

@@ -11,7 +11,7 @@ from replication.history import History
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import LAST_WRITE_WINS, NODES, REGISTER, Script
 
 

@@ -7,7 +7,7 @@ from replication.errors import ConfigError
 from replication.history import Outcome
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 CART = [
     "expect=[]", "moment=[]", "cluster.nodes=3", "run.duration=1500ms", "run.warmup=0s",

@@ -15,7 +15,7 @@ from replication.plan.load import load_scenario
 from replication.plan.metrics import METRICS, Unit, answer_template_errors, unit_ns
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.findings_sample import leader_crash
 from tests.support.harness.shipped_runs import NAMES, WITH_FAULTS
 

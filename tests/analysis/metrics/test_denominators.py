@@ -7,7 +7,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.history import Outcome
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import Script
 
 

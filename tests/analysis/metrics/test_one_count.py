@@ -16,7 +16,7 @@ from replication.analysis.request_counts import (
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.documents.denominators import denominator_value
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.recount import recount_requests
 
 ARRIVAL = {"kind": "open", "rate": "40/s"}

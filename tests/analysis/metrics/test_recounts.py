@@ -11,7 +11,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.history.files import write_history
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.oracles import recount
 
 SHORT = ("run.duration=3s", "run.warmup=0s", "expect=[]", "moment=[]")

@@ -29,7 +29,7 @@ from replication.lab.questions import answers
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.archives import make_tar, make_zip
 from tests.support.parser_fuzzing import mutate_bytes, run_cases
 

@@ -21,7 +21,7 @@ from replication.lab.questions.experiments import Command, analyse_side
 from replication.plan.faults import TARGET_EXPRESSIONS
 from replication.plan.metrics import METRICS
 from replication.report.storage.run_directory import read_findings
-from replication.simulation.world import World
+from replication.running.simulation.world import World
 from tests.support.labs import LABS, correct_answer
 
 SCENARIO = """

@@ -13,13 +13,13 @@ import pytest
 from replication.analysis.analyse import analyse, judge
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.lookup import longest_possible_outage, metric_value
-from replication.batch.runs import load_scenario
+from replication.experiments.batch.runs import load_scenario
 from replication.lab.definition.catalogue import Lab, Question, Task
 from replication.lab.questions.experiments import with_scenario_path
 from replication.plan.metrics import unit_ns
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate_both
+from replication.running.simulation.execute import simulate_both
 from tests.support.labs import LABS
 
 Range = tuple[float, float]

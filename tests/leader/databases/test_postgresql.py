@@ -21,9 +21,9 @@ from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.addons.engines.system import DatabaseCluster
 from replication.addons.engines.transaction import Transaction
-from replication.cluster.execute import create_system
 from replication.errors import NotLeader, Unreachable
 from replication.protocol import Family
+from replication.running.cluster.execute import create_system
 from tests.support.harness.host_cluster import eventually
 from tests.support.isolation import isolated
 

@@ -11,14 +11,14 @@ from leader.multi_leader import AsyncCore, CertifiedCore, Mode, MultiLeaderSetti
 from leader.multi_leader.certified import raft_settings
 from leader.multi_leader.settings import Read, Topology
 from leader.raft import RaftSettings
-from replication.client.requests import split_elements
 from replication.errors import Conflict, InvalidRequest, OperationError, Overloaded
-from replication.fuzz.seeds import run_seeds
-from replication.fuzz.shrinking import shrink_seed
+from replication.experiments.fuzz.seeds import run_seeds
+from replication.experiments.fuzz.shrinking import shrink_seed
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.client.requests import split_elements
+from replication.running.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
 from tests.support.faulty.planted_multi_leader import (

@@ -5,7 +5,7 @@ from itertools import groupby, pairwise, product
 import pytest
 
 from leader.v1 import multi_leader_pb2 as messages
-from replication.fuzz.seeds import run_seeds
+from replication.experiments.fuzz.seeds import run_seeds
 from replication.protocol import Family
 from tests.support.harness.multi_leader_cluster import MultiLeaderCluster
 from tests.support.harness.raft_cluster import MS, SECOND, Envelope, Rule, delete, get

@@ -4,7 +4,7 @@ from itertools import product
 
 import pytest
 
-from replication.fuzz.seeds import run_seeds
+from replication.experiments.fuzz.seeds import run_seeds
 from replication.protocol import Family
 
 

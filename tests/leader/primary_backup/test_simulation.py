@@ -11,11 +11,11 @@ from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.availability.leadership import role_periods
 from replication.api import load_scenario
 from replication.checker.view import View
-from replication.fuzz.seeds import find_failure, run_seed, simulate_seed
+from replication.experiments.fuzz.seeds import find_failure, run_seed, simulate_seed
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 

@@ -13,7 +13,7 @@ from replication.analysis.analyse import analyse
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family, Membership, NodeId
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.raft_cluster import MS, SECOND
 
 DETECTION_TIMEOUT_NS = 700 * MS

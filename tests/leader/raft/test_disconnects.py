@@ -6,8 +6,8 @@ import pytest
 
 from leader.raft import DefaultRead, RaftSettings
 from leader.raft.disconnects import FIRST_WAIT_NS, DisconnectAwareCore
-from replication.client.command import transfer_leadership_request
 from replication.errors import InvalidRequest
+from replication.running.client.command import transfer_leadership_request
 from replication.v1 import event_pb2
 from tests.support.harness.raft_cluster import MS, SECOND, Cluster, addressed_to
 

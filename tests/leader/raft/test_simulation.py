@@ -1,7 +1,8 @@
 """Raft where it is hardest: settings and networks on which leaders change all the time.
 
 Every seed is another cluster, and the invariants of Raft figure 3 are checked at every step. Which
-broken cores they catch is in ``tests/simulation/test_invariants.py`` and ``tests/fuzz``.
+broken cores they catch is in ``tests/running/simulation/test_invariants.py`` and
+``tests/experiments/fuzz``.
 """
 
 import os
@@ -11,7 +12,7 @@ from typing import Any
 import pytest
 
 from replication.backends.registry import load_backend
-from replication.fuzz.seeds import run_seeds
+from replication.experiments.fuzz.seeds import run_seeds
 from replication.protocol import Family
 
 # CI tries other seeds every day, and more of them.

@@ -8,7 +8,7 @@ from replication.analysis.metrics.availability.leadership import role_periods
 from replication.checker.view import View
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 SCENARIO = {
     "title": "The leader fails, and all followers time out within one disk sync",

@@ -26,7 +26,7 @@ from replication.protocol import (
     Response,
     Send,
 )
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.v1 import event_pb2, storage_pb2
 from tests.support.harness.raft_cluster import MemoryDisk, compare_and_set, get, put
 

@@ -12,15 +12,15 @@ import pytest
 from leader.sharded import DefaultRead, ShardedCore, ShardedSettings
 from leader.sharded.peers import FailureDetector
 from leader.v1 import raft_pb2, sharded_pb2
-from replication.client.attempts import Attempt, Wait
-from replication.client.leader_cache import LeaderCache, RangeLeader
-from replication.client.retries import Call
-from replication.client.routing import Topology
-from replication.client.session import Session
 from replication.errors import CorruptStore, NotLeader
 from replication.history import OperationKind, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.protocol import Family
+from replication.running.client.attempts import Attempt, Wait
+from replication.running.client.leader_cache import LeaderCache, RangeLeader
+from replication.running.client.retries import Call
+from replication.running.client.routing import Topology
+from replication.running.client.session import Session
 from replication.v1 import storage_pb2
 from tests.support.faulty.planted_sharded import (
     AppliesSplitsLate,

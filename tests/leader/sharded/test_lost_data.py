@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from replication.client.command import add_member_request, remove_member_request
+from replication.running.client.command import add_member_request, remove_member_request
 from replication.v1 import control_pb2
 from tests.support.harness.raft_cluster import MS, SECOND, MemoryDisk
 from tests.support.harness.sharded_cluster import NO_MAINTENANCE, ShardedCluster

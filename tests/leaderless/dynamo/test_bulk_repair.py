@@ -6,9 +6,9 @@ import pytest
 
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints, Purge, Quorum, ReadRepair
-from replication.client.command import add_member_request, remove_member_request
-from replication.client.command import replace_member_request as replace_member
 from replication.protocol import Erase, Persist, Send
+from replication.running.client.command import add_member_request, remove_member_request
+from replication.running.client.command import replace_member_request as replace_member
 from replication.v1 import control_pb2, storage_pb2
 from replication.values.versions import Versions
 from tests.benchmarks.repair_traffic import encoded_write, measure

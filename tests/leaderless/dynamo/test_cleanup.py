@@ -9,8 +9,8 @@ import pytest
 
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import DetectorKind, Hints, Purge, ReadRepair
-from replication.client.command import add_member_request, remove_member_request
-from replication.client.command import replace_member_request as replace_member
+from replication.running.client.command import add_member_request, remove_member_request
+from replication.running.client.command import replace_member_request as replace_member
 from replication.v1 import control_pb2, storage_pb2
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, put, write_name
 

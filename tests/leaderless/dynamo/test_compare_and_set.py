@@ -16,7 +16,6 @@ from leaderless.v1 import dynamo_pb2
 from replication.checker.findings import Verdict
 from replication.checker.linearizability.models import Register, is_refused_cas
 from replication.checker.linearizability.search import Action, Budget, Step, search
-from replication.client.command import replace_member_request as replace_member
 from replication.errors import (
     Conflict,
     InvalidRequest,
@@ -25,9 +24,10 @@ from replication.errors import (
     QuorumTimeout,
     QuorumUnreachable,
 )
-from replication.fuzz.seeds import run_seeds, simulate_seed
+from replication.experiments.fuzz.seeds import run_seeds, simulate_seed
 from replication.history import History, OperationKind, Outcome
 from replication.protocol import Effect, Family, NodeId, Send
+from replication.running.client.command import replace_member_request as replace_member
 from replication.v1 import control_pb2, storage_pb2
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_cluster import (

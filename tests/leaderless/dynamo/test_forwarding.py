@@ -18,7 +18,7 @@ from replication.errors import (
 from replication.history import Outcome
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.dynamo_cluster import MS, Cluster, compare_and_set, get, put
 
 KEY = "acorn"

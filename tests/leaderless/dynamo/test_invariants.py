@@ -10,7 +10,7 @@ from leaderless.dynamo.auxiliary_invariants.process import QuorumResponse
 from leaderless.dynamo.settings import Quorum, ReadRepair
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.values import counters_and_sets, versions
 from tests.support.harness.dynamo_cluster import MS, Cluster, put
 

@@ -10,10 +10,10 @@ from leaderless.dynamo import DynamoCore, DynamoSettings
 from leaderless.dynamo.ring import assign_partitions, reassign_partitions, ring_from_owners
 from leaderless.dynamo.settings import Purge, ReadRepair, RingChanges
 from leaderless.v1 import dynamo_pb2
-from replication.client.command import add_member_request, remove_member_request
-from replication.client.command import replace_member_request as replace_member
 from replication.errors import InvalidRequest, Overloaded, QuorumTimeout
 from replication.protocol import Send
+from replication.running.client.command import add_member_request, remove_member_request
+from replication.running.client.command import replace_member_request as replace_member
 from replication.v1 import control_pb2, storage_pb2
 from replication.values.versions import EMPTY_VECTOR
 from tests.support.faulty.planted_dynamo import ReusesRequestNumbers

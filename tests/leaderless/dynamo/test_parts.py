@@ -12,8 +12,8 @@ from google.protobuf.message import Message
 
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints
-from replication.client.command import replace_member_request as replace_member
 from replication.protocol import Effect, NodeId, Send
+from replication.running.client.command import replace_member_request as replace_member
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, put
 
 LinkFilter = Callable[[NodeId, NodeId], bool]

@@ -7,10 +7,10 @@ import pytest
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import CompareAndSet, Fanout, Hints, Quorum
 from replication.errors import Conflict, Indefinite, QuorumTimeout, QuorumUnreachable
-from replication.fuzz.seeds import find_failure
+from replication.experiments.fuzz.seeds import find_failure
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_campaign import scenario_for_seed

@@ -13,7 +13,7 @@ from replication.analysis.analyse import analyse
 from replication.backends.registry import load_backend
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
-from replication.fuzz.seeds import plan_for_seed
+from replication.experiments.fuzz.seeds import plan_for_seed
 from replication.history import History, Operation, OperationKind, Outcome, Phase
 from replication.plan.configuration import configuration
 from replication.plan.guarantees import effective_guarantees
@@ -21,7 +21,7 @@ from replication.plan.load import apply_overrides
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 ROUND_TRIP_NS = 80_000_000
 TABLES: dict[str, Any] = {

@@ -8,10 +8,10 @@ from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.ring import reassign_partitions
 from leaderless.dynamo.settings import DetectorKind, Fanout, Hints, Quorum, ReadRepair
 from leaderless.v1 import dynamo_pb2
-from replication.client.command import add_member_request, remove_member_request
-from replication.client.command import replace_member_request as replace_member
 from replication.errors import InvalidRequest, OperationError
 from replication.protocol import RequestBody
+from replication.running.client.command import add_member_request, remove_member_request
+from replication.running.client.command import replace_member_request as replace_member
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import (
     FIVE_NODES,

@@ -10,8 +10,8 @@ import pytest
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints, Purge, Quorum, ReadRepair
 from leaderless.dynamo.writes import WriteCoordinator
-from replication.client.command import remove_member_request
 from replication.protocol import Instant
+from replication.running.client.command import remove_member_request
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_cluster import (

@@ -1,4 +1,4 @@
-"""Recovery, case by case. Its unsafe variants are in ``tests/fuzz/witnesses``."""
+"""Recovery, case by case. Its unsafe variants are in ``tests/experiments/fuzz/witnesses``."""
 
 from replication.v1 import storage_pb2
 from tests.support.harness.epaxos_cluster import EPaxosCluster, instance_of

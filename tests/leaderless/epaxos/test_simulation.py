@@ -7,11 +7,11 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.api import load_scenario
-from replication.fuzz.seeds import run_seeds
+from replication.experiments.fuzz.seeds import run_seeds
 from replication.history import Phase
 from replication.plan.regions import merge_round_trips
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.raft_cluster import MS
 
 EPAXOS = "cluster.leaderless=epaxos"

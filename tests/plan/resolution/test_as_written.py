@@ -9,9 +9,12 @@ import pytest
 
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
-from replication.batch.execute import Batch
-from replication.batch.runs import PlannedRun
 from replication.errors import ConfigError
+from replication.experiments.batch.execute import Batch
+from replication.experiments.batch.runs import PlannedRun
+from replication.experiments.suite.definition.load import load_suite
+from replication.experiments.suite.planner.suite_plan import plan_cases
+from replication.experiments.suite.user_setup.request import Request
 from replication.plan.describe import describe
 from replication.plan.faults import Action, schedule
 from replication.plan.load import find_scenario, find_suite, load_scenario, read_plan
@@ -23,9 +26,6 @@ from replication.plan.workloads.operations import OpenArrival
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 from replication.report.outputs import markdown
 from replication.report.storage.run_file import make_header
-from replication.suite.definition.load import load_suite
-from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.user_setup.request import Request
 from tests.support.notes import note_texts
 
 SYSTEMS = [*installed_backends(), *(f"{LIKE}{name}" for name in load_models())]

@@ -16,7 +16,7 @@ from replication.plan.model import CLIENTS_MAX
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.values.placement import choose_replicas
 
 TABLES: dict[str, Any] = {

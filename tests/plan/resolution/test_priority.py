@@ -17,7 +17,7 @@ from replication.plan.scenario import read_scenario
 from replication.plan.validation.support import check_support
 from replication.protocol import MILLISECOND_NS, Family
 from replication.report.notes.collect import collect_notes
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 REGIONS = ["Stockholm", "London", "Mumbai"]
 

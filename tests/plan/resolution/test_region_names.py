@@ -14,7 +14,7 @@ from replication.plan.plan import Plan
 from replication.plan.regions import REGION_ALIASES, find_region
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.scenarios import validation_errors
 
 MS = 1_000_000

@@ -10,6 +10,9 @@ from click.testing import CliRunner
 
 from replication.backends.registry import installed_backends, load_backend
 from replication.cli import main
+from replication.experiments.suite.definition.language import TOPICS, suite_reference_tables
+from replication.experiments.suite.definition.schema import Adaptation, ChartKind, ChartTable, Suite
+from replication.experiments.suite.definition.setup_facts import SETUP_NAMES
 from replication.plan.load import scenarios_page
 from replication.plan.metrics import METRICS, suggest_metric
 from replication.plan.problems import Problems
@@ -23,9 +26,6 @@ from replication.plan.schema.reference import (
     select_tables,
 )
 from replication.protocol import Backend
-from replication.suite.definition.language import TOPICS, suite_reference_tables
-from replication.suite.definition.schema import Adaptation, ChartKind, ChartTable, Suite
-from replication.suite.definition.setup_facts import SETUP_NAMES
 from replication.wording.prose import wrap_prose
 from tests.support.page_examples import check_toml
 from tests.support.paths import ROOT

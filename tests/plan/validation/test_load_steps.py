@@ -2,8 +2,8 @@
 
 import pytest
 
-from replication.batch.sides import is_leaderless_first
 from replication.errors import ConfigError
+from replication.experiments.batch.sides import is_leaderless_first
 from replication.plan.load import load_scenario
 from tests.support.harness.load_steps import stepped_plan
 

@@ -12,7 +12,7 @@ from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.load import load_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.notes import note_texts
 from tests.support.own_scenarios import HEAD, simulate_text
 

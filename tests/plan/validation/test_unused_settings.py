@@ -7,9 +7,9 @@ import pytest
 from click.testing import CliRunner
 
 from replication import api
-from replication.batch.sweeps import expand_variants, plan_runs
 from replication.cli import main
 from replication.errors import ConfigError
+from replication.experiments.batch.sweeps import expand_variants, plan_runs
 from replication.plan.load import list_scenarios, load_scenario
 from replication.plan.scenario import Scenario, require_used_settings
 from replication.protocol import Family

@@ -7,7 +7,7 @@ from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.shortcuts import run_checks
 
 

@@ -4,8 +4,8 @@ from itertools import islice
 
 import pytest
 
-from replication.batch.sweeps import expand_variants
 from replication.errors import ConfigError
+from replication.experiments.batch.sweeps import expand_variants
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

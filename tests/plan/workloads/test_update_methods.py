@@ -5,13 +5,13 @@ import pytest
 from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
+from replication.experiments.suite.planner.suite_plan import plan_cases
+from replication.experiments.suite.user_setup.request import Request
 from replication.history import OperationKind
 from replication.plan.guarantees import effective_quorums
 from replication.plan.load import load_scenario
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.user_setup.request import Request
 from tests.support.harness.suites import part_of_suite
 
 READ_FIRST = "workload.read_before_write=true"

@@ -17,7 +17,7 @@ from replication.plan.ycsb.properties import Properties, parse_properties
 from replication.plan.ycsb.scenario_text import PROPERTIES_MAX, PROPERTY_FILE_BYTES_MAX, import_ycsb
 from replication.plan.ycsb.translation import translate
 from replication.protocol import SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 # Everything in this file can be translated.
 EXACT = """

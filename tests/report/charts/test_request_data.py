@@ -13,7 +13,7 @@ from replication.protocol import Family
 from replication.report.charts.metric_charts import latency_chart
 from replication.report.charts.series_timelines import outcome_layers
 from replication.report.documents.series import Series
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.findings_sample import derive
 
 

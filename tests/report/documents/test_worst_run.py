@@ -13,6 +13,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.headline.compose import build_answer, build_headline
 from replication.analysis.metrics.lookup import combine_seeds, metric_value
 from replication.checker.findings import Finding, Verdict
+from replication.experiments.suite.report.statements import fill_text
 from replication.plan.metrics import find_metric
 from replication.report.charts.grid import Column, Row, build_grid, grid_chart
 from replication.report.charts.metric_charts import bar_chart
@@ -21,7 +22,6 @@ from replication.report.documents.series import Run, Series
 from replication.report.documents.tables import series_by_column, source_note
 from replication.report.sections.differences import Difference
 from replication.report.sections.metric_rows import metric_rows, named_values
-from replication.suite.report.statements import fill_text
 from tests.support.harness.made_results import made_results
 from tests.support.harness.own_setup import printed_table
 from tests.support.histories import Script

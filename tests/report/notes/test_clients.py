@@ -9,7 +9,7 @@ from replication.analysis.findings import RunFindings
 from replication.plan.load import load_scenario
 from replication.report import outputs
 from replication.report.notes.clients import client_notes
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support import reports
 from tests.support.notes import note_texts
 

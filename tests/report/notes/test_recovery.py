@@ -6,7 +6,7 @@ import pytest
 
 from replication import api
 from replication.analysis.records.service import Consensus
-from replication.batch.runs import PlannedRun
+from replication.experiments.batch.runs import PlannedRun
 from replication.report.notes.recovery import recovery_notes
 from replication.wording.amounts import format_duration_ns
 from tests.support import findings_sample

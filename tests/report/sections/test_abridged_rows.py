@@ -15,7 +15,7 @@ from replication.protocol import Family
 from replication.report.documents.model import indent_of, is_heading, plain_text
 from replication.report.pages.summary import main_table
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support import reports
 from tests.support.oracle.scenarios import draw_scenario
 

@@ -6,11 +6,11 @@ import pytest
 
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.data import KeyEvent, KeyHistory
+from replication.experiments.suite.results import read_results
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import Run, Series
 from replication.report.sections import conflict_report
 from replication.report.storage.run_directory import read_findings
-from replication.suite.results import read_results
 from tests.support import findings_sample
 from tests.support.harness.small_suite import findings_only, invoke
 from tests.support.paths import TESTS

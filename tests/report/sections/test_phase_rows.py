@@ -17,7 +17,7 @@ from replication.report.documents.terminal import blocks_to_text
 from replication.report.labels.failover_steps import describe_failover
 from replication.report.pages.summary import main_table
 from replication.report.storage.run_file import make_header
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.benchmarks.report_setups import UPDATES
 from tests.support import reports
 from tests.support.recount import recount

@@ -9,7 +9,7 @@ from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.findings import findings_to_json
 from replication.analysis.metrics.availability import latency_points
 from replication.analysis.migration import findings_from_json
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from replication.wording.amounts import format_duration_ns
 from tests.support import reports
 from tests.support.oracle.scenarios import draw_scenario, read_plan

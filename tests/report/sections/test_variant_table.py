@@ -12,8 +12,8 @@ from replication import api
 from replication.analysis.metrics.control import control_run_name
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.analysis.shared_sides import fold_shared_sides
-from replication.batch import sweeps
-from replication.batch.execute import Batch
+from replication.experiments.batch import sweeps
+from replication.experiments.batch.execute import Batch
 from replication.history.files import read_history
 from replication.plan.model import Route
 from replication.plan.outline import outline_setup

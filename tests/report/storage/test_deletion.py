@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from replication.batch import execute
-from replication.fuzz.campaign import Campaign, open_journal
+from replication.experiments.batch import execute
+from replication.experiments.fuzz.campaign import Campaign, open_journal
 from replication.plan.units import parse_duration_ns
 from replication.protocol import Family
 from replication.report.storage import results_db, run_directory

@@ -31,7 +31,7 @@ from tests.support.faulty.broken_dynamo import (
     SendsBeforeItPersists,
 )
 
-__all__ = ["invariants"]  # found by replication.simulation.invariants
+__all__ = ["invariants"]  # found by replication.running.simulation.invariants
 
 
 class LosesContexts(DynamoCore):

@@ -35,7 +35,7 @@ from replication.protocol import (
 from replication.v1 import storage_pb2
 from replication.values.versions import Dot, HybridClockLastWriteWins, Siblings, decode, encode
 
-__all__ = ["invariants"]  # found by replication.simulation.invariants
+__all__ = ["invariants"]  # found by replication.running.simulation.invariants
 
 
 class _NoTieBreak(HybridClockLastWriteWins):

@@ -28,7 +28,7 @@ from replication.protocol import (
     RequestId,
 )
 
-__all__ = ["invariants"]  # found by replication.simulation.invariants
+__all__ = ["invariants"]  # found by replication.running.simulation.invariants
 
 
 class _QuorumlessMonitor(Monitor):

@@ -24,7 +24,7 @@ from tests.support.faulty.broken_raft import (
     VotesTwice,
 )
 
-__all__ = ["invariants"]  # found by replication.simulation.invariants
+__all__ = ["invariants"]  # found by replication.running.simulation.invariants
 
 
 class TruncatesMatchingEntries(RaftCore):

@@ -29,7 +29,7 @@ from replication.protocol import (
 )
 from replication.v1 import storage_pb2
 
-__all__ = ["invariants"]  # found by replication.simulation.invariants
+__all__ = ["invariants"]  # found by replication.running.simulation.invariants
 
 
 class _ForgetfulGroups(Groups):

@@ -18,16 +18,16 @@ from itertools import count
 from pathlib import Path
 from random import Random
 
-from replication.client.attempts import Attempt
-from replication.client.command import replace_member_request
 from replication.errors import OperationError
 from replication.plan.model import LinkRule
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import SECOND_NS, Family, StorageResponse
-from replication.simulation.cluster import VirtualCluster
-from replication.simulation.execute import make_world
-from replication.simulation.loop import VirtualLoop
+from replication.running.client.attempts import Attempt
+from replication.running.client.command import replace_member_request
+from replication.running.simulation.cluster import VirtualCluster
+from replication.running.simulation.execute import make_world
+from replication.running.simulation.loop import VirtualLoop
 from replication.system import System
 from replication.v1 import storage_pb2
 
@@ -198,7 +198,7 @@ def simulate_case(case: Case, *, invariants: bool = False) -> Outcome:
 
 async def run_case_on_processes(case: Case, folder: Path) -> Outcome:
     # Only Linux can import it.
-    from replication.cluster.processes import PlannedProcessSystem
+    from replication.running.cluster.processes import PlannedProcessSystem
 
     family = MECHANISMS[case.mechanism].family
     return await _run(case, PlannedProcessSystem(_plan(case), family, folder))

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from replication.batch.options import RunOptions
-from replication.conflict_report.page import ConflictPage, heading_lines
+from replication.experiments.batch.options import RunOptions
+from replication.experiments.built_in.conflicts.page import ConflictPage, heading_lines
+from replication.experiments.built_in.shared.execute import Execution
 from replication.report.documents.model import plain_text
-from replication.setup_report.execute import Execution
 
 
 def plan(folder, text="", *, command="simulate", **choices):

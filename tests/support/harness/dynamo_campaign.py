@@ -15,11 +15,11 @@ from typing import Any
 
 from replication.analysis.analyse import analyse
 from replication.checker.findings import Verdict
-from replication.fuzz.seeds import Failure, draw_scenario, find_failure
+from replication.experiments.fuzz.seeds import Failure, draw_scenario, find_failure
 from replication.history import History
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import SimulationResult, simulate
+from replication.running.simulation.execute import SimulationResult, simulate
 
 Tables = dict[str, Any]
 

@@ -15,7 +15,7 @@ from leaderless.dynamo import DynamoCore, DynamoSettings
 from leaderless.dynamo.ring import make_ring
 from leaderless.dynamo.settings import Hints, ReadRepair
 from replication.errors import OperationError
-from replication.fuzz.seeds import draw_scenario
+from replication.experiments.fuzz.seeds import draw_scenario
 from replication.history import Outcome, Phase
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
@@ -30,8 +30,8 @@ from replication.protocol import (
     Response,
     Send,
 )
-from replication.simulation.execute import SimulationResult
-from replication.simulation.execute import simulate as simulate_side
+from replication.running.simulation.execute import SimulationResult
+from replication.running.simulation.execute import simulate as simulate_side
 from replication.v1 import storage_pb2
 from replication.values.versions import decode, decode_context
 from tests.support.oracles.causal_histories import NOTHING_READ, CausalOracle, History, Violation
@@ -250,9 +250,11 @@ def simulate(
     onlooker = OracleWatcher(dynamo)
     with (
         # A run ends when the versions converge. Wait longer, so that the vectors do too.
-        patch("replication.runner.convergence.CONVERGED_SAMPLES_MIN", 12),
+        patch("replication.running.runner.convergence.CONVERGED_SAMPLES_MIN", 12),
         # Our clients send a leaderless write once. Others may send it again, and make two dots.
-        patch("replication.client.session.allowed_resends", lambda client, _: client.retries),
+        patch(
+            "replication.running.client.session.allowed_resends", lambda client, _: client.retries
+        ),
     ):
         simulated = simulate_side(plan, Family.LEADERLESS, watcher=onlooker)
     try:

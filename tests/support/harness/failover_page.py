@@ -2,12 +2,12 @@
 
 from dataclasses import replace
 
-from replication.batch.options import RunOptions
-from replication.failover_report.cells import cell_lines
-from replication.failover_report.page import FailoverPage
+from replication.experiments.batch.options import RunOptions
+from replication.experiments.built_in.failover.cells import cell_lines
+from replication.experiments.built_in.failover.page import FailoverPage
+from replication.experiments.built_in.shared.execute import Execution
+from replication.experiments.built_in.shared.limit_table import result_lines
 from replication.report.documents.model import plain_text
-from replication.setup_report.execute import Execution
-from replication.setup_report.limit_table import result_lines
 
 
 def plan(folder, text="", *, command="simulate", **choices):

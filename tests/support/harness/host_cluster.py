@@ -17,9 +17,13 @@ from unittest.mock import patch
 import grpc
 import grpc.aio
 
-from replication.host.authentication import CHALLENGE_METADATA, PROOF_METADATA, control_proof
-from replication.host.config import NodeConfig, parse_ready_line
-from replication.host.process import HostProcess
+from replication.running.host.authentication import (
+    CHALLENGE_METADATA,
+    PROOF_METADATA,
+    control_proof,
+)
+from replication.running.host.config import NodeConfig, parse_ready_line
+from replication.running.host.process import HostProcess
 from replication.v1 import (
     control_pb2,
     control_pb2_grpc,
@@ -211,7 +215,7 @@ def spawn(config: NodeConfig) -> NodeSubprocess:
     log = folder / "node.log"
     with log.open("a") as stderr:
         popen = subprocess.Popen(
-            [sys.executable, "-m", "replication.host", str(folder / "node.json")],
+            [sys.executable, "-m", "replication.running.host", str(folder / "node.json")],
             cwd=ROOT,
             env={**os.environ, "PYTHONPATH": str(ROOT)},
             stdin=subprocess.PIPE,

@@ -1,10 +1,10 @@
 """Replaces real clusters with simulations whose histories are marked as measured."""
 
-from replication.batch import capacity
-from replication.batch.drivers import Drivers
-from replication.cluster.driver_messages import SideResult
-from replication.runner.disk_space import save_histories
-from replication.simulation.execute import simulate
+from replication.experiments.batch import capacity
+from replication.experiments.batch.drivers import Drivers
+from replication.running.cluster.driver_messages import SideResult
+from replication.running.runner.disk_space import save_histories
+from replication.running.simulation.execute import simulate
 
 
 def set_cores(monkeypatch, cores):

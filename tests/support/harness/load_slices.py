@@ -3,7 +3,7 @@
 from replication.analysis.analyse import analyse
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.harness.load_steps import SLOW_PROCESSOR
 
 

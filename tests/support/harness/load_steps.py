@@ -2,7 +2,7 @@
 
 from replication.analysis.analyse import analyse
 from replication.plan.scenario import read_scenario
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 # A request takes longer than a turn's budget, so a node serves one at a time.
 SLOW_PROCESSOR = {"request": "16ms", "message": "0s", "turn": "0s", "entry": "0s"}

@@ -4,10 +4,10 @@ from dataclasses import replace
 from functools import cache
 
 from replication.analysis.analyse import analyse
+from replication.experiments.suite.definition.schema import Suite
+from replication.experiments.suite.results import Results, StoredCase
+from replication.experiments.suite.user_setup.request import Request
 from replication.report.documents.series import Run
-from replication.suite.definition.schema import Suite
-from replication.suite.results import Results, StoredCase
-from replication.suite.user_setup.request import Request
 from tests.support.histories import Script
 
 

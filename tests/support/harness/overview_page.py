@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from replication.batch.options import RunOptions
-from replication.overview.page import QuickPage
+from replication.experiments.batch.options import RunOptions
+from replication.experiments.built_in.overview.page import QuickPage
+from replication.experiments.built_in.shared.execute import Execution
 from replication.report.documents.terminal import blocks_to_text
-from replication.setup_report.execute import Execution
 
 
 def plan(folder, text="", *, page_type=QuickPage, command="simulate", **choices):

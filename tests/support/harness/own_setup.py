@@ -4,17 +4,17 @@ from dataclasses import replace
 
 from rich.cells import cell_len
 
-from replication.batch.options import MAIN, RunOptions
+from replication.experiments.batch.options import MAIN, RunOptions
+from replication.experiments.suite.definition.schema import ChartTable, SectionTable
+from replication.experiments.suite.execute import Execution
+from replication.experiments.suite.pipeline import make_request
+from replication.experiments.suite.planner.section_filter import cases_named_by, select_sections
+from replication.experiments.suite.planner.suite_plan import plan_cases
+from replication.experiments.suite.report.charts import draw_charts
+from replication.experiments.suite.results import start_results
+from replication.experiments.suite.schedule import Schedule
 from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.terminal import blocks_to_text
-from replication.suite.definition.schema import ChartTable, SectionTable
-from replication.suite.execute import Execution
-from replication.suite.pipeline import make_request
-from replication.suite.planner.section_filter import cases_named_by, select_sections
-from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.report.charts import draw_charts
-from replication.suite.results import start_results
-from replication.suite.schedule import Schedule
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 

@@ -7,7 +7,7 @@ from typing import Any
 from replication.history import History
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 PROTOCOLS = {
     "raft": Family.LEADER,

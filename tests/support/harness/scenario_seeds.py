@@ -13,7 +13,7 @@ from replication.plan.load import load_scenario
 from replication.plan.plan import Plan
 from replication.plan.scenario import Scenario, make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 
 
 def load_checked_scenario(name: str) -> Scenario:

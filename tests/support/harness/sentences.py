@@ -5,13 +5,17 @@ from dataclasses import dataclass, field, fields, replace
 from functools import cache
 
 from replication.analysis.intervals import SAMPLES_MIN
+from replication.experiments.suite.definition.references import (
+    Reference,
+    parse_condition,
+    parse_reference,
+)
+from replication.experiments.suite.report.statements import conclusion_lines, true_statement
+from replication.experiments.suite.results import start_results
+from replication.experiments.suite.user_setup.request import Request
 from replication.plan.quantity import Quantity
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import RATIO, Series, base_metric
-from replication.suite.definition.references import Reference, parse_condition, parse_reference
-from replication.suite.report.statements import conclusion_lines, true_statement
-from replication.suite.results import start_results
-from replication.suite.user_setup.request import Request
 from tests.support.harness.made_results import made_runs
 from tests.support.harness.suites import plan_suite, shipped_suite
 

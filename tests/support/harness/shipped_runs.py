@@ -8,8 +8,8 @@ As a script, it lists the runs that would not exit 0 with some seeds:
 import sys
 
 from replication.backends.registry import load_backend
-from replication.batch import sweeps
 from replication.checker.findings import Verdict
+from replication.experiments.batch import sweeps
 from replication.plan.files import read_toml
 from replication.plan.load import list_scenarios
 from replication.protocol import Family

@@ -4,15 +4,15 @@ import json
 from pathlib import Path
 from typing import Any
 
-from replication.cluster.process import process_state
-from replication.cluster.processes import PlannedProcessSystem
 from replication.history import History
 from replication.history.files import write_history
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.runner.execute import ProgressCallback, SideRun
-from replication.runner.execute import execute as execute_on
+from replication.running.cluster.process import process_state
+from replication.running.cluster.processes import PlannedProcessSystem
+from replication.running.runner.execute import ProgressCallback, SideRun
+from replication.running.runner.execute import execute as execute_on
 
 
 def short_plan(

@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from replication.host.process import HostProcess
+from replication.running.host.process import HostProcess
 from tests.support.harness import echo_core
 
 EXIT_SIGNAL = signal.SIGUSR1

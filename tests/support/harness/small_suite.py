@@ -87,4 +87,4 @@ def invoke(*arguments):
 
 def findings_only():
     """Let simulated runs keep only their findings, as in a large suite. It halves their cost."""
-    return patch("replication.suite.execute.SIMULATIONS_WITH_FILES_MAX", 0)
+    return patch("replication.experiments.suite.execute.SIMULATIONS_WITH_FILES_MAX", 0)

@@ -3,14 +3,14 @@
 from dataclasses import replace
 from functools import cache
 
+from replication.experiments.suite.definition.load import load_suite
+from replication.experiments.suite.execute import Execution
+from replication.experiments.suite.planner.cases import REPEATS
+from replication.experiments.suite.planner.suite_plan import plan_cases
+from replication.experiments.suite.results import start_results
+from replication.experiments.suite.schedule import Schedule
+from replication.experiments.suite.user_setup.request import Request
 from replication.plan.load import find_suite
-from replication.suite.definition.load import load_suite
-from replication.suite.execute import Execution
-from replication.suite.planner.cases import REPEATS
-from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.results import start_results
-from replication.suite.schedule import Schedule
-from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import findings_only
 
 

@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.simulation import execute
+from replication.running.simulation import execute
 from tests.support.oracle.replicas import stored_ns
 from tests.support.oracle.run import Run, end_ns, latency_ns, observe
 from tests.support.oracle.truth import MS, TIME_TOLERANCE_NS, Truth, Truths, duration, percentile

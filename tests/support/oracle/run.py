@@ -14,7 +14,7 @@ from replication.plan.client_policy import CONFLICT_RETRIES
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family
-from replication.simulation import execute
+from replication.running.simulation import execute
 from tests.support.oracle.cores import READERS, Version
 from tests.support.oracle.faults import observe_fault
 from tests.support.oracle.observer import NodeRecord, Observer

@@ -21,7 +21,7 @@ from leaderless.dynamo.replica import ReplicaStore
 from leaderless.dynamo.tombstones import TombstoneCollector
 from leaderless.epaxos.state_machine import StateMachine as EPaxosMachine
 from replication.protocol import Persist
-from replication.simulation.disk import Disk
+from replication.running.simulation.disk import Disk
 from replication.v1 import storage_pb2
 from replication.values.versions import EMPTY_SIBLINGS, LastWriteWins, Siblings
 from tests.support.oracle.cores import Stored, Version, from_siblings, from_version

@@ -12,8 +12,8 @@ from itertools import pairwise
 from leaderless.dynamo.merkle import child_nodes
 from replication.errors import NotLeader
 from replication.protocol import Family
-from replication.simulation.execute import simulate
-from replication.simulation.recording import Recorder
+from replication.running.simulation.execute import simulate
+from replication.running.simulation.recording import Recorder
 from replication.v1 import event_pb2, storage_pb2
 
 # Times are rounded to milliseconds, and a message leaves shortly after the step that sends it.

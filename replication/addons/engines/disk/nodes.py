@@ -9,11 +9,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from replication.addons.engines.disk.control import SimulatedDisks
-from replication.cluster.launcher import ClusterSpec
-from replication.cluster.machine import LocalMachine
-from replication.cluster.processes import ProcessSystem
-from replication.host.config import NodeConfig
 from replication.protocol import NodeId
+from replication.running.cluster.launcher import ClusterSpec
+from replication.running.cluster.machine import LocalMachine
+from replication.running.cluster.processes import ProcessSystem
+from replication.running.host.config import NodeConfig
 from replication.system import Evidence, NodeFailed, SystemObservations
 from replication.util.tasks import gather_to_completion
 

@@ -30,7 +30,7 @@ from replication.system import Link, NodeFailed
 from replication.util.tasks import gather_to_completion
 
 if TYPE_CHECKING:
-    from replication.host.timers import TimerfdClock
+    from replication.running.host.timers import TimerfdClock
 
 RUNNER: Final = "runner"
 RUNNER_HOST_NUMBER: Final = 254
@@ -291,7 +291,7 @@ class NamespaceNetwork:
         await self._run_batch(node, "ip", neighbours)
 
     def _packet_delay(self, node: str, peer: str) -> PacketDelay:
-        from replication.host.timers import TimerfdClock  # needs Linux
+        from replication.running.host.timers import TimerfdClock  # needs Linux
 
         if (node, peer) not in self._delays:
             self._delay_clock = self._delay_clock or TimerfdClock()

@@ -22,8 +22,8 @@ from replication.addons.engines.sandbox.environment import clean_environment
 from replication.addons.engines.sandbox.namespaces import supports_namespaces
 from replication.addons.engines.sandbox.shared_memory import remove_segments_created_by
 from replication.addons.engines.tasks import BackgroundTasks
-from replication.cluster.cpu_contention import process_cpu_s, process_tree
-from replication.cluster.pausing import pause_or_resume_processes
+from replication.running.cluster.cpu_contention import process_cpu_s, process_tree
+from replication.running.cluster.pausing import pause_or_resume_processes
 from replication.system import Evidence, NodeFailed
 from replication.util.ownership import is_real_folder
 from replication.util.tasks import await_to_completion

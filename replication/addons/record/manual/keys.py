@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 
 from replication.backends.registry import installed_backends, load_backend
+from replication.experiments.suite.definition.language import TOPICS, suite_reference_tables
 from replication.plan.schema.reference import (
     all_reference_tables,
     markdown_explanation,
     markdown_reference,
 )
-from replication.suite.definition.language import TOPICS, suite_reference_tables
 
 
 def scenario_key_lines() -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Percentiles of replication lag; ``replication.runner.lag`` defines the lag of one write."""
+"""Percentiles of replication lag; ``running.runner.lag`` defines the lag of one write."""
 
 from replication.analysis.metrics.availability.latency import nearest_rank
 from replication.analysis.records.data import ReplicationLag

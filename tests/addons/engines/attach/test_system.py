@@ -24,10 +24,10 @@ from replication.addons.engines.attach.run import (
 from replication.addons.engines.attach.site import read_site
 from replication.addons.engines.attach.system import AttachedNode, attached
 from replication.addons.engines.host import Host
-from replication.cluster.execute import check_prerequisites
 from replication.errors import ConfigError, Indefinite, NotLeader, QuorumUnreachable
 from replication.plan.model import LinkRule
 from replication.protocol import Family
+from replication.running.cluster.execute import check_prerequisites
 from replication.system import Evidence
 
 SHOP = """

@@ -13,9 +13,9 @@ from replication.addons.engines.sandbox import namespaces
 from replication.addons.service.launcher import load_startable_backend
 from replication.backends.registry import load_backend
 from replication.cli import main
-from replication.cluster.execute import check_prerequisites
 from replication.plan.plan import Plan
 from replication.protocol import Family
+from replication.running.cluster.execute import check_prerequisites
 
 LEADER = (Family.LEADER,)
 

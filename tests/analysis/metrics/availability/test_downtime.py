@@ -9,7 +9,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.plan.load import load_scenario
 from replication.plan.quantity import LowerBound
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import FAIL, MS, Script
 
 DOWNTIME = "fault-client-downtime"

@@ -7,7 +7,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support import reports
 from tests.support.harness import short_runs
 

@@ -9,13 +9,13 @@ from replication.analysis.analyse import analyse, judge
 from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.availability.normal_latency import normal_latency_ns
 from replication.analysis.metrics.lookup import metric_value
-from replication.batch.runs import PlannedRun
 from replication.checker.findings import Verdict
 from replication.checker.view import View
+from replication.experiments.batch.runs import PlannedRun
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import FAIL, MS, OK, UNKNOWN, Script
 from tests.support.shortcuts import simulate_each
 

@@ -7,7 +7,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.request_counts import Part, outage_in_part
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.own_scenarios import simulate_text, summary_text
 
 SECOND_NS = 1_000_000_000

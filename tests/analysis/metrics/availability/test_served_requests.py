@@ -9,7 +9,7 @@ from replication.analysis.request_counts import counts_in_phase
 from replication.checker.view import View
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import FAIL, OK, Script
 
 MS = 1_000_000

@@ -6,7 +6,7 @@ from replication.analysis.metrics.availability.outages import load_outages
 from replication.checker.view import View
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import MS, UNKNOWN, Script
 
 

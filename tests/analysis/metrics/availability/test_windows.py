@@ -5,7 +5,7 @@ import pytest
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
-from replication.batch.runs import PlannedRun
+from replication.experiments.batch.runs import PlannedRun
 from replication.plan.quantity import LowerBound
 from replication.report.documents.denominators import describe_denominator
 from replication.report.pages.summary import main_table

@@ -18,7 +18,7 @@ from replication.checker.view import View
 from replication.history import Outcome, SeenVersion
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import DELETE, SIBLINGS, Script
 
 SCENARIO = """

@@ -11,7 +11,7 @@ from replication.history import Outcome, Phase, SeenVersion
 from replication.plan.scenario import read_scenario
 from replication.plan.workloads.transfers import OPENING_BALANCE
 from replication.protocol import Family
-from replication.simulation.execute import simulate
+from replication.running.simulation.execute import simulate
 from tests.support.histories import DELETE, LAST_WRITE_WINS, REGISTER, SIBLINGS, Script
 
 PARTITION = {"kind": "partition", "at": "300ms", "for": "900ms", "target": "n3"}

@@ -90,7 +90,9 @@ _LOAD = {"workload.arrival.rate": f"{_RATE_PER_S}/s"}
 _REGIONS = 'cluster.regions=["us-east","us-west","eu-west"]'
 # For a percentage or a percentile of the writes, and for a figure that is neither.
 _WRITES = SampleSize(REQUESTS_OF_KIND, REQUESTS_OF_KIND, reads=0, isolated=0)
-_FEW = SampleSize(30, 30, reads=0, isolated=30)
+_FEW = SampleSize(30, 30, reads=0, isolated=0)
+# The stale reads are a fraction of the whole run's, but the isolated clients' may all fail.
+_BOTH_SIDES = _FEW._replace(isolated=50)
 _READS = SampleSize(REQUESTS_OF_KIND, 0, REQUESTS_OF_KIND)
 # The effect of each topic that is a case of the failover report, its sample, and its label.
 _FAULTS: Mapping[Topic, tuple[Effect, SampleSize, str]] = {
@@ -101,8 +103,8 @@ _FAULTS: Mapping[Topic, tuple[Effect, SampleSize, str]] = {
     Topic.SLOW: (Effect.SLOW, _WRITES, ""),
     Topic.HANG: (Effect.HANG, _WRITES, ""),
     Topic.PLAIN_HANG: (Effect.HANG, _WRITES, "node hangs, no health checks"),
-    Topic.ISOLATION: (Effect.PARTITION, _FEW, ""),
-    Topic.LOCAL_ISOLATION: (Effect.PARTITION, _FEW, "node is isolated, local reads"),
+    Topic.ISOLATION: (Effect.PARTITION, _BOTH_SIDES, ""),
+    Topic.LOCAL_ISOLATION: (Effect.PARTITION, _BOTH_SIDES, "node is isolated, local reads"),
 }
 # The topics that ``--fault`` chooses from.
 _RISKS = {

@@ -1,6 +1,6 @@
 """The rows of ``quick``, and those of the comparison under the headings of the textbook's table."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from replication.experiments.built_in.overview.cases import Topic
@@ -13,7 +13,7 @@ from replication.experiments.built_in.overview.cells import (
     Result,
 )
 from replication.experiments.built_in.shared.records import Column
-from replication.promises import Design
+from replication.protocol import Family
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,11 +37,13 @@ def _anomaly(metric: str, topic: Topic, label: str, *, is_part: bool = False) ->
 
 
 def _documented(label: str, consensus: str, quorum: str) -> Row:
-    """Return a row with a text for each design, which no run tests."""
-    texts: Mapping[Design, str] = {"consensus": consensus, "quorum": quorum}
+    """Return a row with a text for each design, which no run tests. Other systems get none."""
+    texts = {(Family.LEADER, "consensus"): consensus, (Family.LEADERLESS, "quorum"): quorum}
 
     def figure(result: Result) -> Figure:
-        return Figure(next((texts[each] for each in _column(result).designs if each in texts), ""))
+        column = _column(result)
+        found = (texts.get((column.family, design), "") for design in column.designs)
+        return Figure(max(found, default=""))
 
     return Row("", Topic.STEADY, figure, f"{label}*")
 

@@ -94,7 +94,7 @@ def check_anomalies(quick):
             own = [each for each in requests if each.is_write != (row is rows.STALE)]
             total = sum(each.operation.outcome is Outcome.OK for each in own)
             known = truth(observed, metric)
-            assert total >= 100
+            assert total >= 100, row.label
             assert known.low <= round(cell.value * total) <= known.high, row.label
             if row is rows.CLOCK and cell.value:
                 assert known.low >= EXPECTED_LOSSES / 2

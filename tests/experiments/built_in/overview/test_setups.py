@@ -1,5 +1,6 @@
 """The overview follows the user's systems and settings, and hides no failure or loss."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -86,6 +87,14 @@ def test_the_comparison_has_every_dimension_with_a_throughput(tmp_path):
     # The last row with this label is that of the stale reads.
     assert cells["from any node's own copy"].value > cells["Node is isolated: stale reads"].value
     assert not [*page.warnings()]
+
+
+@pytest.mark.long
+def test_epaxos_gets_no_text_that_describes_a_leader(tmp_path):
+    choices = {"sides": DYNAMO, "leaderless": "epaxos"}
+    page = simulate(tmp_path, only=["steady"], page_type=ComparisonPage, **choices)
+    assert "Messages per request" in printed(page)
+    assert not re.search("elections|etcd", printed(page))
 
 
 def test_the_throughput_has_the_settings_on_which_its_claims_are_tested():

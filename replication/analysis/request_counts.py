@@ -3,7 +3,7 @@
 A request is what the application asked for (``metrics.availability.application_requests``).
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
@@ -147,39 +147,6 @@ def counts_in_phase(side: SideFindings, requests: PhaseRequests) -> RequestCount
         lost=outcomes.lost,
         late_conflicts=outcomes.late_conflicts,
     )
-
-
-def outage_in_part(side: SideFindings, kind: Kind, part: Part) -> float | None:
-    """Return the longest outage in ns as the metrics have it; None if the run cannot tell.
-
-    A phase that has the whole of a fault stands for that fault, whose outage may outlast it.
-    """
-    if part.is_isolated is not None:
-        stored = side_availability(side, kind, part)
-        if stored is None:
-            return None
-        is_open, gap_ns = "longest_outage_ns" in stored.lower_bounds, stored.longest_failed_gap_ns
-        return outage_ns(PhaseOutage(stored.longest_outage_ns, is_open, gap_ns or 0))
-    group = _find_group(side, part)
-    if group and (outage := getattr(group, kind).outage):
-        if isinstance(group, RunPhase) and outage.longest_ns:
-            whole = [outage, *_outages_of_own_faults(side, kind, group)]
-            outage = max(whole, key=lambda each: each.longest_ns or 0)
-        return outage_ns(outage)
-    return metric_value(side, f"{kind.removesuffix('s')}-outage")
-
-
-def _outages_of_own_faults(
-    side: SideFindings, kind: Kind, phase: RunPhase
-) -> Iterator[PhaseOutage]:
-    """Yield the whole outage of each fault that is active in no other phase."""
-    others = [each for each in side.phases if each.has_fault and each is not phase]
-    own = {*phase.faults}.difference(*(each.faults for each in others))
-    firsts = {fault.number: fault.first for fault in side.schedule}
-    field = f"{kind.removesuffix('s')}_outage_ns"
-    for impact in side.fault_impacts if phase.has_fault else ():
-        if firsts.get(impact.fault, impact.fault) in own:
-            yield PhaseOutage(getattr(impact, field), field in impact.lower_bounds)
 
 
 def outage_ns(outage: PhaseOutage) -> float | None:

@@ -4,7 +4,6 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.request_counts import Part, outage_in_part
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
 from replication.running.simulation.execute import simulate
@@ -61,7 +60,6 @@ def test_an_outage_that_outlasts_its_fault_is_divided_and_also_shown_whole(tmp_p
     [(start_ns, end_ns)] = side.phases[1].intervals_ns
     whole = metric_value(side, "write-outage")
     assert before == 0 < during <= end_ns - start_ns < whole == during + after
-    assert outage_in_part(side, "writes", Part(side.phases[1])) == whole
     assert "Longest write outage" in summary_text(run)
 
 

@@ -13,7 +13,7 @@ from replication.analysis.request_counts import (
     Part,
     anomalies_in_part,
     counts_in_part,
-    outage_in_part,
+    side_availability,
 )
 from replication.experiments.suite import pipeline
 from replication.experiments.suite.execute import SuiteProgress
@@ -168,7 +168,7 @@ def test_an_isolated_follower_is_no_outage_for_the_other_clients_of_a_pool(tmp_p
     results, _ = run_main_table(tmp_path, "failover", text, ["isolation.follower"])
     side, majority = results.series["isolation.follower"].runs[0].side, Part(is_isolated=False)
     assert counts_in_part(side, "writes", majority).failed == 0
-    assert outage_in_part(side, "writes", majority) == 0
+    assert side_availability(side, "writes", majority).longest_outage_ns == 0
 
 
 def test_a_system_without_followers_has_no_roles(tmp_path):

@@ -201,11 +201,11 @@ class Execution(ReportExecution):
     def _add(self, run: PlannedRun, findings: RunFindings) -> None:
         experiment, job = self._tasks[run]
         case, family = experiment.case, experiment.setup.family
-        if run.real:
-            history = read_history(Path(findings.folder or "", family))
-        else:
+        if self._simulated:
             history = self._simulated[-1].histories[family]
             self._simulated.clear()
+        else:
+            history = read_history(Path(findings.folder or "", family))
         limits = self.report.columns[case.column].limits
         case.add(self.page_type.observe(case, limits, findings, history, job))
 

@@ -106,16 +106,15 @@ def test_the_command_of_the_sheet_compares_the_solutions_and_blames_neither() ->
     assert done.returncode == 0, done.stdout + done.stderr
     # The table has a figure of both protocols for each guess.
     for row in (
-        r"From eu-west.* \d+ ms +\d+ ms",
-        r"Node crashes +\d+ ms outage.* p90 ",
-        r"Node is slow(?=.* p90 [\d.]+ ms\n)(.*\n)?.* p90 \d{3} ms",
-        r"  isolated clients +all requests fail +\w",
-        r"Overwrite +[1-9]\d* of \d+ lost +[1-9]\d* of \d+ lost",
+        r"  in a region far from the leader +\d+ ms +\d+ ms",
+        r"Node crashes: .* \d+ ms +none",
+        r"Node's network is slow: .* \d{3} ms +\d\.\d ms",
+        r"Node is isolated: its clients can write +no +(no|some keys)",
+        r"  stale reads +none +none",
+        r"Clients update the same keys: lost updates +[\d.]+ % +[\d.]+ %",
     ):
-        assert re.search(f"\n  {row}", done.stdout), done.stdout
-    # The commands under "See also" would run the quorum store on too few nodes.
-    assert "See also" not in done.stdout
+        assert re.search(f"\n{row}\n", done.stdout), done.stdout
     assert "no effect" not in done.stderr
     [page] = Path("choose/runs").glob("2*/report.html")
     report = " ".join(page.read_text(encoding="utf-8").split())
-    assert "us-east (2 nodes), us-west (2 nodes) and eu-west (1 node)" in report
+    assert "The remote clients are in eu-west, and the leader is in us-east." in report

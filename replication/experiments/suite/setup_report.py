@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from replication.backends.registry import load_addon
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.experiments.batch.digests import changed_inputs
@@ -69,6 +70,9 @@ class SetupReport:
         """Plan both parts, and then create the folder. ``check`` may refuse the sections."""
         page, experiments = PAGES[options.built_in_page].plan(options)
         sections, cases = _plan_sections(options, page, check)
+        if options.hosts:
+            plans = [(each.setup.plan, [each.setup.family]) for each in experiments]
+            load_addon("hosts.discovery:find_hosts")(options.hosts, plans)
         first_seed = (options.seed_numbers or [1])[0]
         folder = create_folder(options.runs, page.name, first_seed)
         return cls(folder, page, sections, experiments, cases)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -108,7 +109,9 @@ def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> 
     too_busy = "This machine was too busy" in done.stdout
     expected = ExitCode.UNKNOWN if too_busy else ExitCode.MET
     assert done.returncode == expected, done.stdout + done.stderr
-    assert done.stderr == "", "progress is only for terminals"
+    # Slow cores run the clusters one after the other, which takes long enough to be announced.
+    announcement = r"(This takes about \d+ s\.\n)?"
+    assert re.fullmatch(announcement, done.stderr), "progress is only for terminals"
     for part in ("leader crashes (n", "The leader of Raft was n", "write outage", "/failover.html"):
         assert part in done.stdout
     record = findings(tmp_path)

@@ -160,7 +160,7 @@ def simulations(scope):
 @pytest.mark.long
 def test_a_section_decides_its_claims_with_the_runs_of_the_full_report():
     path, request = find_suite("comparison"), Request("", False, {})
-    in_full = simulations(plan_scope(path, request, full=True))
+    in_full = simulations(plan_scope(path, request))
     scopes = {title: plan_scope(path, request, [title]) for title in {*SECTIONS.values()}}
     assert scopes
     for text, title in SECTIONS.items():

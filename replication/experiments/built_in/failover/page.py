@@ -94,6 +94,9 @@ class FailoverPage(LimitPage):
     def omissions(self) -> Iterator[str]:
         judged = [answer for answer in self.answers if answer.column.limits]
         all_limits = [limit for answer in judged for limit in answer.column.limits]
+        if all(case.fault.effect is Effect.NONE for case in self.report.cases):
+            yield "No fault was tested."
+            return
         yield "Each figure is the worst of the faults below."
         if not self.report.has_all_faults:
             yield "The faults that --fault does not name were not tested."

@@ -158,6 +158,13 @@ def test_the_files_faults_are_a_row_that_counts_the_whole_run(tmp_path):
 
 
 @pytest.mark.long
+def test_a_page_without_a_fault_says_nothing_of_a_failover(tmp_path):
+    text = LOAD + limit("writes-acknowledged", above="50%")
+    page = simulate(tmp_path, text, ["control"], sides=RAFT)
+    assert [*page.omissions()] == ["No fault was tested."]
+
+
+@pytest.mark.long
 def test_a_figure_without_a_fault_is_that_of_the_run_without_one(tmp_path):
     text = LOAD + limit("write-p50", below="50ms") + limit("write-p50", below="1ms")
     page = simulate(tmp_path, text, ["control", "slow"], sides=RAFT)

@@ -431,7 +431,7 @@ def test_messages_grow_with_the_cluster_and_only_their_limit_fails(student):
 
 QUICK = r"replication simulate quick --nodes 5 --seed \S+ --fault \S+"
 GUESSED_ROWS = {
-    "  (in a region far|across regions)": r"\d+ ms",
+    "  (?:in a region far|across regions)": r"\d+ ms",
     "Node crashes": r"\d+ ms|[\d.]+ s|none",
     "Node's network is slow": r"[\d.]+ ms",
     "Node is isolated": "yes|no|some keys",
@@ -440,8 +440,11 @@ GUESSED_ROWS = {
 }
 
 
-def assert_table_has_a_row_for_each_guess(output):
+def assert_table_has_a_row_for_each_guess(output, *, has_small_messages=False):
     for row, figure in GUESSED_ROWS.items():
+        if has_small_messages and re.search("region|slow", row):
+            assert re.search(rf"^{row}.*  all fail +({figure})$", output, re.MULTILINE), output
+            continue
         assert re.search(rf"^{row}.*?(  +({figure})){{2}}", output, re.MULTILINE), output
 
 
@@ -455,7 +458,9 @@ def test_own_protocols_run_side_by_side_with_the_twists_of_their_labs(student, q
         Path(lab.file).write_text(with_twist(assigned, read_solution(lab)))
     student.run(student.commands[0])
     assert "Log and Quorum" in student.output
-    assert_table_has_a_row_for_each_guess(student.output)
+    # As the sheet says, three entries per round trip are too few for a long or slow link.
+    is_limited = "[:3]" in Path("log.py").read_text()
+    assert_table_has_a_row_for_each_guess(student.output, has_small_messages=is_limited)
     assert re.search("compare-and-set +all fail +all fail", student.output)
 
 

@@ -66,7 +66,7 @@ def run_setup_report(options: CommandOptions) -> NoReturn:
     is_page_printed = False
     if report.sections and not report.interrupted:
         if is_page_printed := options.output == TEXT:
-            print_blocks(_first_page(report))
+            print_blocks(_first_page(report, full=options.full))
         if not options.quiet:
             notify(f"The first page is ready, and the sections are running: {report.folder / PAGE}")
         display = SuiteDisplay(report.sections, prints_rows=False, quiet=options.quiet)
@@ -188,9 +188,12 @@ def _count_again(report: SetupReport) -> None:
             case.runs[position].folder = run.folder
 
 
-def _first_page(report: SetupReport) -> list[Block]:
+def _first_page(report: SetupReport, *, full: bool) -> list[Block]:
     page = page_of(report.page)
-    return [Paragraph([Span(page.title, "strong")]), *page.blocks()]
+    return [
+        Paragraph([Span(page.title, "strong")]),
+        *(page.blocks() if full else page.short_blocks()),
+    ]
 
 
 def _print(
@@ -219,7 +222,7 @@ def _print(
         blocks = [block for block in document.blocks if block not in omitted]
         sys.stdout.write(compose_markdown(replace(document, blocks=blocks), full=full))
     else:
-        blocks = [] if is_page_printed else _first_page(report)
+        blocks = [] if is_page_printed else _first_page(report, full=full)
         blocks += page_of(page).details({})[:-1] if full else ()
         if sections:
             print_blocks(blocks)

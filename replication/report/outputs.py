@@ -7,13 +7,12 @@ from rich.console import Console
 
 from replication.analysis.findings import RunFindings
 from replication.report.documents.markdown import blocks_to_markdown, to_markdown
-from replication.report.documents.model import Block, Command, Heading
+from replication.report.documents.model import Block, Command, Heading, Paragraph
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks
 from replication.report.notes.collect import collect_notes
 from replication.report.pages import summary
 from replication.report.pages.run_report import all_results, for_display, run_report
-from replication.report.pages.terminal_summary import brief_summary, short_summary
-from replication.report.pages.topic_reports import topic_report_paths
+from replication.report.pages.terminal_summary import short_summary
 from replication.report.storage.run_directory import PAGE
 
 
@@ -25,29 +24,11 @@ def print_runs(
     full: bool = False,
     quiet: bool = False,
     brief: bool = False,
-    abridged: bool = True,
 ) -> None:
-    """Print the summary of ``runs``, whose report is ``page`` if there are several.
-
-    With ``full``, print every metric, verdict and note of each run. With ``quiet``, print only the
-    warnings among the notes.
-    With ``brief``, the table has only the scenario's own metrics, and there is no timeline.
-    Unless it is ``abridged``, the table has every row, as in the report.
-    """
-    blocks: list[Block] = []
-    for run in map(for_display, runs if full else ()):
-        blocks += [Heading(run.name)] if len(runs) > 1 else []
-        blocks += [*all_results(run), *_next_steps([run], None)]
-    if len(runs) > 1 or not full:
-        width = min(console.width, WIDTH_MAX)
-        blocks += summary_blocks(
-            runs,
-            page,
-            width,
-            quiet=quiet,
-            brief=brief,
-            abridged=abridged and not full,
-        )
+    """Print the ``summary_blocks`` of ``runs``."""
+    width = min(console.width, WIDTH_MAX)
+    hint = "" if full else "Add --full for more."
+    blocks = summary_blocks(runs, page, width, full=full, quiet=quiet, brief=brief, hint=hint)
     print_blocks(blocks, console)
 
 
@@ -56,28 +37,38 @@ def summary_blocks(
     page: Path | None = None,
     width: int = WIDTH_MAX,
     *,
+    full: bool = False,
     quiet: bool = False,
     brief: bool = False,
-    abridged: bool = True,
+    hint: str = "",
 ) -> list[Block]:
-    """Return the short summary of ``runs``, which ends with the paths of their reports."""
+    """Return the short summary, and the path of the report, which is ``page`` for several runs.
+
+    With ``full``, every metric, verdict and note follows the summary. With ``quiet``, the summary
+    has only the warnings among the notes, and with ``brief`` nothing on single faults.
+    """
     runs = _displayed(runs)
-    notes = collect_notes(runs)
-    if quiet:
-        notes = [note for note in notes if note.is_warning]
-    summarize = brief_summary if brief else short_summary
-    return [*summarize(runs, notes, width, abridged=abridged), *_next_steps(runs, page)]
-
-
-def _next_steps(runs: Sequence[RunFindings], page: Path | None) -> Iterator[Block]:
-    yield from summary.advice_blocks(runs)
+    notes = [note for note in collect_notes(runs) if note.is_warning or not quiet]
+    blocks = short_summary(runs, notes, width, brief=brief, hint=hint)
+    blocks += summary.advice_blocks(runs)
+    if full:
+        said = [block for block in blocks if isinstance(block, Paragraph)]
+        blocks += (block for block in _everything(runs) if block not in said)
+    path = str(page or "")
     if len(runs) == 1:
-        yield from [Command(f"{runs[0].folder}/{PAGE}", "Report")] if runs[0].folder else []
-        yield from topic_report_paths(runs)
-        yield from summary.command_blocks(runs)
-    elif page:
-        yield Command(str(page), "Report")
-        yield from topic_report_paths(runs)
+        path = f"{runs[0].folder}/{PAGE}" if runs[0].folder else ""
+    return [*blocks, Command(path, "Report")] if path else blocks
+
+
+def _everything(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    if len(runs) > 1:
+        yield Heading("All runs")
+        yield summary.main_table(runs)
+        yield from summary.note_blocks(runs, collect_notes(runs))
+    for run in map(for_display, runs):
+        yield Heading(f"{run.name}, seed {run.seed}" if len(runs) > 1 else "All results")
+        yield from all_results(run, with_answer=len(runs) > 1)
+        yield from summary.command_blocks([run])
 
 
 def markdown(runs: Sequence[RunFindings], *, full: bool = False) -> str:

@@ -271,11 +271,11 @@ ADVICE = {
 
 @pytest.mark.parametrize("advice", ADVICE.values(), ids=ADVICE)
 def test_following_the_advice_has_the_promised_outcome(advice):
-    output, _ = simulate(advice.settings)
+    output, _ = simulate(advice.settings, "--full")
     found = re.search(advice.phrase, " ".join(output.split()))
     assert found, output
     change = [found.expand(setting) for setting in advice.change]
-    output, run = simulate([*advice.settings, *change])
+    output, run = simulate([*advice.settings, *change], "--full")
     assert not re.search(advice.phrase, " ".join(output.split())), output
     assert advice.is_fulfilled(run), output
 

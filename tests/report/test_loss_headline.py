@@ -10,6 +10,7 @@ import pytest
 
 from replication.analysis.checks.loss_causes import LossCause
 from replication.analysis.findings import RunFindings, findings_to_json
+from replication.analysis.metrics.lookup import metric_value
 from replication.report.documents.markdown import blocks_to_markdown, to_markdown
 from replication.report.outputs import markdown, summary_blocks
 from replication.report.pages.junit import junit_xml
@@ -112,6 +113,7 @@ def test_the_first_lines_of_every_format_give_the_loss(seed: int, tmp_path: Path
 
 UNREPLICATED = '{ kind = "loss", target = "leader", at = "250ms", for = "200ms", loss = 1.0 }, '
 POWER_LOSS = '{{ kind = "disk", effect = "lose-unsynced", target = "{}", at = "450ms"{} }}'
+ARRIVAL = '{ kind = "open", rate = "60/s" }'
 RESTART = ', for = "100ms"'
 
 
@@ -141,3 +143,16 @@ def test_a_disk_is_blamed_only_for_writes_that_a_failover_would_have_kept(
     assert [*run.sides["leader"].conflicts.losses_by_cause] == [cause]
     assert ("a new leader lacked them" in run.answer) == (cause is LossCause.ROLLED_BACK)
     assert ("synced to disk" in run.answer) == (cause is LossCause.LOST_DISK)
+
+
+@pytest.mark.long
+def test_a_power_loss_is_the_cause_of_rafts_missing_increments_despite_an_election(tmp_path):
+    text = f"""
+        run = {{ side = "leader", duration = "2s", warmup = "100ms" }}
+        cluster = {{ nodes = 3, sync = "off" }}
+        workload = {{ kind = "counter", update = "type", keys.count = 2, arrival = {ARRIVAL} }}
+        fault = [{POWER_LOSS.format("all", RESTART)}]
+    """
+    [run] = simulate_text(tmp_path, text, [1])
+    assert metric_value(run.sides["leader"], "lost-writes")
+    assert "synced to disk" in run.answer

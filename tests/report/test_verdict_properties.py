@@ -16,11 +16,12 @@ from replication.checker.findings import Verdict
 from replication.history import OperationKind
 from replication.report.labels import wrong_data
 from replication.report.labels.wrong_data import WRONG_DATA
+from replication.report.outputs import markdown
 from replication.report.storage.run_file import make_header
 from replication.running.simulation.execute import simulate
+from tests.support import own_scenarios
 from tests.support.guarantee_scenarios import draw_scenario
 from tests.support.oracle.scenarios import read_plan, to_toml
-from tests.support.own_scenarios import summary_text
 
 FIRST_SEED = int(os.environ.get("VERDICT_SEED", "0"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("VERDICT_SEEDS", "72")))
@@ -73,6 +74,11 @@ def simulate_and_analyse(scenario):
     (family,) = plan.families
     history = simulate(plan, family).history
     return history, analyse_run(make_header(plan, {}, None, "simulate"), {family.value: history})
+
+
+def summary_text(run):
+    """Return the short summary, and the shared one, which names the guarantees that were met."""
+    return f"{own_scenarios.summary_text(run)} {' '.join(markdown([run]).split())}"
 
 
 def named_guarantees(summary):

@@ -119,9 +119,11 @@ def _only_possible_cause(run: SideFindings) -> str:
 
     Such are the losses of a store that applies updates itself.
     """
-    if Reason.UNSYNCED_WRITES not in run.guarantees.durability.reasons:
+    reasons = run.guarantees.durability.reasons
+    if Reason.UNSYNCED_WRITES not in reasons:
         return _explain_rollback(run) or _describe_lost_disks(run)
-    return "" if _has_new_leader(run) else _describe_lost_disks(run) or _UNSYNCED
+    is_ambiguous = Reason.FAILOVER in reasons and _has_new_leader(run)
+    return "" if is_ambiguous else _describe_lost_disks(run) or _UNSYNCED
 
 
 def _explain_rollback(run: SideFindings) -> str:

@@ -148,7 +148,6 @@ def _print_block(console: Console, block: Block) -> None:
                 console.print(_styled(line), soft_wrap=True)
             for caption in block.captions:
                 _print_wrapped(console, caption)
-            console.print()
         case Details() if block.blocks:
             for part in (Heading(block.title), *block.blocks):
                 _print_block(console, part)

@@ -6,10 +6,12 @@ from dataclasses import dataclass
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import find_worst_run, metric_value
 from replication.analysis.withheld import withheld_reason
+from replication.checker.findings import Verdict
 from replication.plan.metrics import PreferredDirection, find_metric
 from replication.plan.quantity import LowerBound, bounded_max
 from replication.report.documents.figures import Absence, Amount, Value
 from replication.report.documents.series import Series
+from replication.wording.phrases import join_names
 
 MEDIAN_OF_SEEDS, SUM_OF_SEEDS, WORST_SEED = "median of seeds", "sum of seeds", "worst seed"
 Columns = Sequence[Series]
@@ -25,10 +27,21 @@ class FigureRow:
     metric: str = ""  # the name of the metric of the whole run that it shows
     is_outage: bool = False
     omits_failures: bool = False  # it is a latency of requests of which some did not succeed
+    is_phase: bool = False  # its label names a phase and its faults
+    verdicts: Sequence[Verdict | None] = ()  # on each column's value, if the metric has a limit
 
 
 def sides_of(columns: Columns) -> list[SideFindings]:
     return [run.side for column in columns for run in column.runs]
+
+
+def name_columns(chosen: Columns, columns: Columns) -> str:
+    """Return the names of some columns. A system's name stands for all of its variants."""
+    names = []
+    for column in chosen:
+        is_whole_system = all(each in chosen for each in columns if each.system == column.system)
+        names.append(column.system if is_whole_system else column.full_name)
+    return join_names([*dict.fromkeys(names)])
 
 
 def has_seeds(columns: Columns) -> bool:

@@ -5,7 +5,7 @@ names that system, and the other column has the requests at the planned time of 
 steps or slices has no phases.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.records.phases import RunPhase
@@ -71,13 +71,31 @@ def phase_name(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[Ru
 
 def phase_heading(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[RunPhase]) -> str:
     """Return "Fault 1, 2.5 to 5.5 s: leader crashes (n4)", without what differs between runs."""
-    heading = ", ".join(
-        filter(None, [phase_name(runs, phase, phases), _describe_time(runs, phase)])
-    )
-    labels = [describe_fault(runs, first) for first in phase.faults] if phase.has_fault else []
+    faults = phase.faults if phase.has_fault else []
+    return _heading(runs, phase, phase_name(runs, phase, phases), faults)
+
+
+def short_headings(
+    runs: Sequence[RunFindings], shown: Sequence[RunPhase], phases: Sequence[RunPhase]
+) -> Iterator[str]:
+    """Yield the heading of each ``shown`` phase. A fault is described only in its first one."""
+    described: set[int] = set()
+    for phase in shown:
+        name, new = phase_name(runs, phase, phases), []
+        if phase.has_fault:
+            name = name_faults(sorted({n for first in phase.faults for n in _all(runs, first)}))
+            new = [first for first in phase.faults if first not in described]
+        described.update(new)
+        yield lower_first(_heading(runs, phase, name, new))
+
+
+def _heading(runs: Sequence[RunFindings], phase: RunPhase, name: str, faults: Sequence[int]) -> str:
+    heading = ", ".join(filter(None, [name, _describe_time(runs, phase)]))
+    labels = [describe_fault(runs, first) for first in faults]
     if not labels or len(labels) > _NAMES_MAX:
         return heading
-    return f"{heading}: {'; '.join(labels) if all(labels) else 'it differs between the variants'}"
+    text = "; ".join(labels) if all(labels) else "it differs between the variants"
+    return f"{heading}: {text}" if len(faults) == len(phase.faults) else f"{heading}: also {text}"
 
 
 def name_faults(numbers: Sequence[int]) -> str:

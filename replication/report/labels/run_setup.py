@@ -6,16 +6,20 @@ from collections.abc import Iterator, Sequence
 from replication.analysis.findings import RunFindings
 from replication.history import FaultRecord
 from replication.history.schedule import ScheduledFault
+from replication.plan.model import FaultKind, Route
+from replication.plan.outline import ROUTING
 from replication.report.documents.formats import sanitize_prose
-from replication.report.documents.model import Facts, Span
+from replication.report.documents.model import Block, Facts, Paragraph, Span
 from replication.report.labels.fault_labels import fault_label, repetitions
 from replication.report.labels.variants import Column, columns_of, split_controls
 from replication.wording.amounts import SECOND_NS
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, upper_first
 
 _FAULTS_MAX = 4  # that are described, each with its repetitions
 _VARIANTS_MAX = 9  # of one system that get a line; the report's list of runs has all
 _SEEDS_MAX = 4  # that are listed
+_SYSTEMS_MAX = 3  # whose settings are readable as running text
+_DEFAULT_ROUTING, _AVOIDED = ROUTING[Route.FOLLOW], (FaultKind.PAUSE, FaultKind.DELAY)
 _CLIENT = re.compile(r"c\d+")  # the name of a planned client
 
 
@@ -46,6 +50,35 @@ def setup_facts(all_runs: Sequence[RunFindings], *, with_faults: bool = False) -
     if faults and (with_faults or runs[0].control):
         entries.append((Span("Faults"), "; ".join(faults)))
     return Facts([(label, sanitize_prose(text)) for label, text in entries])
+
+
+def short_setup(all_runs: Sequence[RunFindings], *, with_faults: bool, end: str = "") -> Block:
+    """Return the same as running text, followed by ``end``, unless there are many systems.
+
+    The default routing is named only if a node hangs or is slow.
+    """
+    runs = split_controls(all_runs)[0]
+    facts, source = setup_facts(runs, with_faults=with_faults), _describe_source(runs)
+    sides = [side for run in runs for side in run.sides.values()]
+    if len({side.title for side in sides}) > _SYSTEMS_MAX:
+        return facts
+    has_slow_node = any(fault.kind in _AVOIDED for side in sides for fault in side.faults)
+    (_, cluster), *others = facts.entries
+    first, sentences, shared = [cluster.removesuffix(source).removesuffix(", ")], [], []
+    for label, text in others:
+        if label.text == "Clients":
+            load, _, routing = text.partition("; they ")
+            first.append(load)
+            if routing == _DEFAULT_ROUTING:
+                routing = "have health checks" if has_slow_node else ""
+            sentences += [f"Clients {routing}"] if routing else []
+        elif others.count((label, text)) > 1:
+            shared.append(f"Variant {label.text}: {text}")
+        elif text:
+            sentences.append(f"{'With ' if label.indent else ''}{label.text}: {text}")
+    sentences = [f"{upper_first(source)}: {', '.join(filter(None, first))}", *sentences, *shared]
+    text = ". ".join(each.removesuffix(".") for each in dict.fromkeys(sentences))
+    return Paragraph(Span(f"{text}. {end}".strip(), "note"))
 
 
 def _common(lists: Sequence[Sequence[str]]) -> list[str]:

@@ -259,17 +259,17 @@ def _hash_comparison(event: TraceEvent) -> EventText:
     own, theirs = own[:digits], theirs[:digits]
     hashes = ", ".join(f"{text} on {name}" for name, text in sorted([(node, own), (peer, theirs)]))
     level, count = fields["level"], fields["hashes_sent"]
-    reply, label = f"the hashes of the {count} children", f"{count} hashes"
+    reply, label = f"its {count} child hashes", f"{count} hashes"
     if fields["is_leaf"]:
-        reply, label = "the hash of each key in it", "key hashes"
+        reply, label = "the hashes of its keys", "key hashes"
     subject = f"Level {level}: the hash of a {'leaf' if fields['is_leaf'] else 'child'} differs"
     note = f"{own} \N{NOT EQUAL TO} {theirs}"
     if skipped := fields.get("skipped_subtrees"):
         noun, plural = ("leaf", "leaves") if fields["is_leaf"] else ("subtree", "subtrees")
         keys = pluralize(fields["skipped_keys"], "key")
         subject = (
-            f"Level {level}: {node} skips {pluralize(skipped, noun, plural)} with {keys}, for "
-            f"which both replicas have the same hash. The hash of another {noun} differs"
+            f"Level {level}: {node} skips {pluralize(skipped, noun, plural)} ({keys}) with equal "
+            "hashes. Another hash differs"
         )
         note = f"skips {keys}"
     if level == 0:

@@ -65,8 +65,8 @@ def scenario_title(runs: Sequence[RunFindings]) -> str:
     return titles.pop() if len(titles) == 1 else ""
 
 
-def report_link(run: RunFindings) -> str:
-    return f"../{quote(Path(run.folder).name)}/report.html" if run.folder else ""
+def report_link(run: RunFindings, stem: str = "report") -> str:
+    return f"../{quote(Path(run.folder).name)}/{stem}.html" if run.folder else ""
 
 
 def series_of(runs: Sequence[RunFindings], family: str, label: str = "", href: str = "") -> Series:

@@ -164,8 +164,7 @@ def _driver_notes(side: SideFindings) -> Iterator[Note]:
         message = (
             f"The load generator was the limit: it sent {format_rate(driver.limit_per_s)}, and "
             f"never started {format_count(driver.planned - driver.sent)} of "
-            f"{pluralize(driver.planned, 'planned operation')}. Lower the rate, or saturate the "
-            "nodes sooner with cluster.cpu_share."
+            f"{pluralize(driver.planned, 'planned operation')}. Lower the rate."
         )
         yield _side_note(LOAD, side, message)
         return

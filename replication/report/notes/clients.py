@@ -9,10 +9,14 @@ from replication.analysis.records.service import Availability
 from replication.history.record import WRITE_RETRIES
 from replication.plan import client_policy
 from replication.plan.metrics import MetricGroup
+from replication.report.documents.series import Series
+from replication.report.labels.figure_rows import name_columns
 from replication.report.labels.variants import columns_of
 from replication.wording.notes import Note, Priority, distinct_notes
 
 CAUSE = "cause"  # the kind of note on why requests were slow or failed
+LATE_EFFECTS = "late-effects"  # the kind of note on failed writes that took effect
+UPDATE_METHOD = "update-method"  # the kind of note on clients that update in different ways
 # These differences can decide a comparison. The others are details.
 _HINTS_BY_POLICY = {
     client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each cluster's method.",
@@ -30,29 +34,29 @@ def client_notes(runs: Sequence[RunFindings]) -> list[Note]:
 
 
 def request_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
-    """Yield the main cause of each system's failed requests; a detail if there are over two."""
-    causes = []
-    for column in columns_of(runs):
-        groups: list[Availability] = []
+    """Yield the main cause of each system's failed requests, and the failed writes that applied."""
+    columns = [column for column in columns_of(runs) if not column.is_control]
+    by_cause: dict[str, list[Series]] = {}
+    for column in columns:
+        groups: list[tuple[Availability, SideFindings]] = []
         for side in column.sides:
-            if not (column.is_control or side.problems or side.has_unreliable_timing):
-                groups += filter(None, map(side.availability.get, ("reads", "writes")))
-        worst = max(groups, key=lambda group: group.unserved or 0, default=None)
-        if worst and worst.unserved and worst.failure_cause:
-            side = next(s for s in column.sides if any(g is worst for g in s.availability.values()))
-            causes.append((column.series, worst, _describe_late_effects(side)))
-    priority = Priority.EXPLANATION if len(causes) <= 2 else Priority.DETAIL
-    for series, group, effects in causes:
-        text = f"Why {group.name} failed with {series.full_name}: {group.failure_cause}.{effects}"
-        yield Note("affected-requests", text, priority, series.family)
-
-
-def _describe_late_effects(side: SideFindings) -> str:
-    """Return a sentence if writes that count as failed took effect: a retry would repeat them."""
-    visible = metric_value(side, "unknown-visible")
-    if not visible:
-        return ""
-    return f" Of the writes with an unknown outcome, at least {visible:,.0f} took effect."
+            if not (side.problems or side.has_unreliable_timing):
+                both = filter(None, map(side.availability.get, ("reads", "writes")))
+                groups += ((each, side) for each in both if each.unserved and each.failure_cause)
+        if not groups:
+            continue
+        worst, side = max(groups, key=lambda pair: pair[0].unserved or 0)
+        by_cause.setdefault(worst.failure_cause, []).append(column.series)
+        # A retry would repeat such a write.
+        if visible := metric_value(side, "unknown-visible"):
+            text = f"Of the writes with an unknown outcome, at least {visible:,.0f} took effect"
+            yield Note(
+                LATE_EFFECTS, f"{text} with {column.series.full_name}.", Priority.EXPLANATION
+            )
+    every = [column.series for column in columns]
+    if causes := [f"{name_columns(own, every)}: {cause}." for cause, own in by_cause.items()]:
+        text = f"Why requests failed with {' With '.join(causes)}"
+        yield Note("affected-requests", text, Priority.EXPLANATION)
 
 
 def _transfer_clients(sides: Sequence[SideFindings]) -> list[Note]:
@@ -86,7 +90,8 @@ def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[Note]:
             uses = (f"{' or '.join(used)} with {title}" for title, used in by_system.items())
             hint = _HINTS_BY_POLICY.get(subject, "")
             text = f"{subject}: {'; '.join(uses)}. {hint}".rstrip()
-            yield Note("client-policy", text, Priority.EXPLANATION if hint else Priority.DETAIL)
+            kind = UPDATE_METHOD if subject == client_policy.READ_MODIFY_WRITE else "client-policy"
+            yield Note(kind, text, Priority.EXPLANATION if hint else Priority.DETAIL)
 
 
 def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[Note]:

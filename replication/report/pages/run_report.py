@@ -88,13 +88,12 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
     return Document(run.title, [*filter(None, blocks)], run.question)
 
 
-def all_results(run: RunFindings) -> Iterator[Block]:
+def all_results(run: RunFindings, *, with_answer: bool = True) -> Iterator[Block]:
     """Yield every metric and the reason for every verdict, without the details by topic."""
     notes = collect_notes([run])
-    yield from trace_answer([run])
-    yield from summary.headline_blocks([run])
-    yield from trace_blocks([run])
-    yield from note_paragraphs(notes, Priority.WARNING)
+    if with_answer:
+        yield from [*trace_answer([run]), *summary.headline_blocks([run]), *trace_blocks([run])]
+        yield from note_paragraphs(notes, Priority.WARNING)
     yield setup_facts([run])
     yield summary.main_table([run])
     yield from _guarantees(run)

@@ -1,7 +1,7 @@
 """The summary of one or more runs: headlines, the setup, the table, notes and expectations.
 
-The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` lays
-them out for a terminal.
+The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` has a
+shorter form.
 """
 
 from collections.abc import Iterator, Sequence
@@ -46,10 +46,11 @@ from replication.report.labels.verdicts import (
 )
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.notes.scope import loss_commands
+from replication.report.sections.absent_anomalies import describe_absent
 from replication.report.sections.differences import difference_blocks
 from replication.report.sections.mechanism_trace import trace_answer, trace_blocks
 from replication.report.sections.metric_rows import named_values, summary_metrics
-from replication.report.sections.run_table import full_table
+from replication.report.sections.run_table import explain_figures, full_table
 from replication.report.sections.variant_table import variant_tables
 from replication.wording.notes import Note, Priority
 from replication.wording.printable import join_units
@@ -114,29 +115,30 @@ def has_many_columns(runs: Sequence[RunFindings]) -> bool:
     return len(compared_columns(runs)) > COLUMNS_MAX
 
 
-def main_table(
-    runs: Sequence[RunFindings], fault_phases_max: int | None = None, *, abridged: bool = False
-) -> Table:
+def main_table(runs: Sequence[RunFindings]) -> Table:
     """Return the table with a column for each system in each variant, and rows for each phase."""
     columns = compared_columns(runs)
     if not columns:
         return Table([], [])
-    return full_table(runs, columns, named_metrics(runs[0]), fault_phases_max, abridged=abridged)
+    return full_table(runs, columns, named_metrics(runs[0]))
 
 
 def variant_table(runs: Sequence[RunFindings]) -> Table:
     """Return the table with a row for each variant."""
-    return variant_tables(compared_columns(runs), named_metrics(runs[0]))[0]
+    columns, named = compared_columns(runs), named_metrics(runs[0])
+    notes = [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
+    return variant_tables(columns, named, notes)[0]
 
 
-def differences(runs: Sequence[RunFindings]) -> Iterator[Block]:
+def differences(runs: Sequence[RunFindings], *, only_named: bool = False) -> Iterator[Block]:
     """Yield by how much two systems differ over several seeds, in each metric that is not 0."""
     if len(runs) == 1:
         return
     columns = compared_columns(runs)
     named, sides = named_metrics(runs[0]), sides_of(columns)
     metrics: dict[str, Metric] = {}
-    for found in named_values(columns, summary_metrics(columns, named)):
+    names = named if named and only_named else summary_metrics(columns, named)
+    for found in named_values(columns, names):
         metric = found.metric
         is_bound = any(isinstance(value, LowerBound) for own in found.values for value in own)
         if (

@@ -16,6 +16,7 @@ from replication.report.documents.model import (
     Details,
     Document,
     Heading,
+    Paragraph,
     Span,
     Table,
     join_lines,
@@ -31,6 +32,7 @@ from replication.report.labels.variants import (
 from replication.report.labels.verdicts import variant_name
 from replication.report.notes.collect import collapsed_notes, collect_notes, note_paragraphs
 from replication.report.pages import summary
+from replication.report.pages.topic_reports import topic_page_links
 from replication.report.sections.capacity import capacity_chart, steps_table
 from replication.report.sections.checks import violation_blocks
 from replication.report.sections.mechanism_trace import trace_answer, trace_blocks
@@ -48,6 +50,7 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
     blocks: list[Block] = [*trace_answer(runs), *summary.headline_blocks(runs)]
+    blocks += (Paragraph(link, "small") for link in topic_page_links(runs))
     blocks += trace_blocks(runs, is_drawn=True)
     notes = collect_notes(runs)
     blocks += note_paragraphs(notes, Priority.WARNING)

@@ -11,7 +11,6 @@ from replication.analysis.findings import RunFindings
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.model import (
     Block,
-    Command,
     Details,
     Document,
     Heading,
@@ -19,7 +18,7 @@ from replication.report.documents.model import (
     Span,
 )
 from replication.report.labels.shown_seed import runs_of_shown_seed
-from replication.report.labels.variants import split_controls
+from replication.report.labels.variants import report_link, split_controls
 from replication.report.labels.verdicts import describe_verdict, variant_name
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.pages import run_conflicts, run_failovers, summary
@@ -88,17 +87,18 @@ def topic_sections(run: RunFindings) -> Iterator[Details]:
         if any(topic.severity(run)):
             blocks = topic.blocks(run, False)
             below = [replace(b, level=3) if isinstance(b, Heading) else b for b in blocks]
-            yield Details(topic.label, below, topic.stem)
+            page = Span(
+                f"This section is also a page: {topic.stem}.html", "note", f"{topic.stem}.html"
+            )
+            yield Details(topic.label, [*below, Paragraph(page, "small")], topic.stem)
 
 
-def topic_report_paths(runs: Sequence[RunFindings]) -> Iterator[Command]:
-    """Yield the path of each report with the shown seed, of the variant that did worst."""
+def topic_page_links(runs: Sequence[RunFindings]) -> Iterator[Span]:
+    """Yield a link to each report with the shown seed, of the variant that did worst."""
     stored = [run for run in split_controls(runs_of_shown_seed(runs))[0] if run.folder]
     has_variants = len({run.name for run in stored}) > 1
     for topic in _TOPICS:
         worst = max(stored, key=topic.severity, default=None)
         if worst is not None and any(topic.severity(worst)):
-            label = topic.label
-            if has_variants:
-                label += f" of variant {variant_name(worst)}"
-            yield Command(f"{worst.folder}/{topic.stem}.html", label)
+            label = topic.label + (f" of variant {variant_name(worst)}" if has_variants else "")
+            yield Span(label, "note", report_link(worst, topic.stem))

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.guarantees import Answer, Guarantee, weakest
 from replication.report.documents.series import Series
-from replication.report.labels.figure_rows import Columns, sides_of
+from replication.report.labels.figure_rows import Columns, name_columns, sides_of
 from replication.report.labels.wrong_data import (
     WRONG_DATA,
     describe_uncounted_stale_reads,
@@ -25,22 +25,25 @@ def describe_absent(columns: Columns, named: Sequence[str]) -> Iterator[str]:
     labels = {name: lower_first(WRONG_DATA[name]) for name in names}
     yield from describe_zero_counts(labels, sides_of(columns))
     yield from describe_uncounted_stale_reads(sides_of(columns))
-    yield from _describe_conditional_durability(columns)
+    yield from _describe_conditions(columns)
     yield from _describe_unguaranteed_zeros(columns)
 
 
-def _describe_conditional_durability(columns: Columns) -> Iterator[str]:
-    """Yield the condition on which a system that lost no write keeps its writes."""
-    exposed: dict[Guarantee, list[Series]] = {}
+def _describe_conditions(columns: Columns) -> Iterator[str]:
+    """Yield the condition on which a system that lost no write or no update keeps them."""
+    exposed: dict[str, list[Series]] = {}
     for column in columns:
-        guarantee = _guarantee_of_zero(column, "lost-writes")
-        if guarantee and guarantee.answer is Answer.ONLY_IF and guarantee.storage:
-            exposed.setdefault(guarantee, []).append(column)
-    for guarantee, own in exposed.items():
-        yield (
-            f"With {_name_columns(own, columns)}, a write is acknowledged {guarantee.storage}, and "
-            f"is kept only if {guarantee.condition}."
-        )
+        writes, updates = (_guarantee_of_zero(column, n) for n in ("lost-writes", "lost-updates"))
+        clauses = []
+        if writes and writes.answer is Answer.ONLY_IF:
+            stored = f"acknowledged {writes.storage}, and is " if writes.storage else ""
+            clauses.append(f"a write is {stored}kept only if {writes.condition}")
+        if updates and updates.answer is Answer.ONLY_IF:
+            clauses.append(f"updates are kept only if {updates.condition}")
+        for clause in clauses:
+            exposed.setdefault(clause, []).append(column)
+    for clause, own in exposed.items():
+        yield f"With {name_columns(own, columns)}, {clause}."
 
 
 def _describe_unguaranteed_zeros(columns: Columns) -> Iterator[str]:
@@ -53,7 +56,7 @@ def _describe_unguaranteed_zeros(columns: Columns) -> Iterator[str]:
             if guarantee and guarantee.answer is Answer.NO:
                 exposed.setdefault(guarantee.detail, []).append(column)
         for reason, own in exposed.items():
-            key = _name_columns(own, columns), reason
+            key = name_columns(own, columns), reason
             labels.setdefault(key, []).append(lower_first(WRONG_DATA[metric]))
     for (systems, reason), anomalies in labels.items():
         clause = f"With {systems}, {join_names(anomalies, None)} can still happen"
@@ -67,12 +70,3 @@ def _guarantee_of_zero(column: Series, metric: str) -> Guarantee | None:
     if any(metric_value(side, metric) != 0 or side.has_no_guarantees for side in sides):
         return None
     return weakest(filter(None, (side.guarantees.against(metric) for side in sides)))
-
-
-def _name_columns(chosen: Columns, columns: Columns) -> str:
-    """Return the names of some columns. A system's name stands for all of its variants."""
-    names = []
-    for column in chosen:
-        is_whole_system = all(each in chosen for each in columns if each.system == column.system)
-        names.append(column.system if is_whole_system else column.full_name)
-    return join_names([*dict.fromkeys(names)])

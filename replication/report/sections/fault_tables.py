@@ -4,6 +4,7 @@ Faults that overlap are one group, so that none is blamed for another's harm. So
 """
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import metric_value
@@ -100,7 +101,8 @@ def group_table(run: RunFindings, numbers: Sequence[int], *, has_phases: bool = 
     phases = common_phases(sides)
     for phase in around_faults(phases, numbers):
         rows += phase_rows(columns, phase, phase_heading([run], phase, phases))
-    return run_table(columns, rows if sides else [], [*explain_latency(sides)])
+    table = run_table(columns, rows if sides else [], [*explain_latency(sides)])
+    return replace(table, is_spaced=True)
 
 
 def overview(run: RunFindings, groups: Sequence[Sequence[int]]) -> Table:

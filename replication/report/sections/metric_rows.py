@@ -96,6 +96,16 @@ def named_values(columns: Columns, named: Sequence[str]) -> list[MetricValues]:
     return found
 
 
+def values_at(columns: Columns, path: str) -> MetricValues:
+    """Return the one figure that an expectation limits, even if its metric has one per region."""
+    known = find_metric(path)
+    if known is None or known.path != path:
+        known = Metric(path, metric_label(path), path, unit=metric_unit(path))
+    return metric_values(
+        columns, known.with_thresholds(s.slow_request_ns for s in sides_of(columns))
+    )
+
+
 def wrong_data_values(columns: Columns, named: Sequence[str]) -> list[MetricValues]:
     """Return the kinds of lost or stale data that a run had or may have had, if not ``named``."""
     sides = sides_of(columns)

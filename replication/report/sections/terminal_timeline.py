@@ -30,6 +30,11 @@ from replication.report.sections.timeline_lanes import Lane, lanes_of
 from replication.wording.amounts import MILLISECOND_NS, SECOND_NS, format_duration_ns
 
 SOME_FAILED, ALL_FAILED = "x", "X"
+_FAILURES = {
+    frozenset([SOME_FAILED]): " At x, some requests failed.",
+    frozenset([ALL_FAILED]): " At X, all requests failed.",
+    frozenset([SOME_FAILED, ALL_FAILED]): " At x some failed, and at X all.",
+}
 _FAULT = "fault"
 _WIDTH_MIN = 20  # of a line, without its name
 _REQUESTS_PER_INTERVAL_MIN = 6  # on average; with fewer, many intervals would be empty by chance
@@ -85,11 +90,8 @@ def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> Drawing:
             else:
                 lines.append([Span(align_left(name, indent) + bars)])
     peak = format_duration_ns(round(peak_ms * MILLISECOND_NS))
-    legend = f"{prefix}Bars show the slowest request, from 0 to {peak}."
-    meanings = {SOME_FAILED: "some requests failed", ALL_FAILED: "all requests failed"}
-    for symbol, meaning in meanings.items():
-        if symbol in symbols:
-            legend += f" At an {symbol}, {meaning}."
+    legend = f"{prefix}Bars show the slowest request, up to {peak}."
+    legend += _FAILURES.get(frozenset(symbols & {SOME_FAILED, ALL_FAILED}), "")
     if has_bare_numbers:
         legend += " A number marks the start of a fault."
     if has_gaps:

@@ -16,6 +16,7 @@ from replication.report.labels.figure_rows import (
     FigureRow,
     has_seeds,
     is_withheld,
+    name_columns,
     read_alike,
     sides_of,
     with_statistic,
@@ -23,13 +24,8 @@ from replication.report.labels.figure_rows import (
 from replication.report.labels.table_rows import REFUSALS
 from replication.report.labels.variants import swept_setting
 from replication.report.sections import metric_rows
-from replication.report.sections.absent_anomalies import describe_absent
 from replication.report.sections.phase_rows import whole_run_requests
-from replication.report.sections.run_table import (
-    explain_figures,
-    explain_signs,
-    run_table,
-)
+from replication.report.sections.run_table import explain_signs, run_table
 from replication.wording.phrases import join_names, lower_first, upper_first
 
 _RARE_VARIANTS_MAX = 4  # a sentence can replace a column that is 0 for all other variants
@@ -45,7 +41,7 @@ class _Measure:
 
 
 def variant_tables(
-    columns: Columns, named: Sequence[str], *, only_named: bool = False
+    columns: Columns, named: Sequence[str], explanations: Sequence[str]
 ) -> list[Table]:
     """Return the table with a row for each variant, and then its forms for a narrow terminal.
 
@@ -56,19 +52,15 @@ def variant_tables(
     columns = sorted(columns, key=lambda column: systems.index(column.system))
     named = named or _default_metrics(sides_of(columns))
     is_sweep = any("=" in column.label for column in columns)
-    if is_sweep and not (only_named or any(map(_is_latency, named))):
+    if is_sweep and not any(map(_is_latency, named)):
         named = [*named, *_median_latencies(sides_of(columns))]
     measures = [*_metric_measures(metric_rows.named_values(columns, named))]
-    notes: list[str] = []
-    if not only_named:
-        reliability = [_Measure(row, row.values) for row in metric_rows.reliability_rows(columns)]
-        failures, spared = _failure_measures(columns, named)
-        wrong_data = _metric_measures(metric_rows.wrong_data_values(columns, named))
-        measures = [*reliability, *measures, *failures, *wrong_data]
-        if spared:
-            notes.append(f"No {join_names(spared, None, 'or')} failed.")
-        notes += _describe_late_answers(columns)
-        notes += [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
+    reliability = [_Measure(row, row.values) for row in metric_rows.reliability_rows(columns)]
+    failures, spared = _failure_measures(columns, named)
+    wrong_data = _metric_measures(metric_rows.wrong_data_values(columns, named))
+    measures = [*reliability, *measures, *failures, *wrong_data]
+    notes = [f"No {join_names(spared, None, 'or')} failed."] if spared else []
+    notes += [*_describe_late_answers(columns), *explanations]
     if labels := [lower_first(each.typical.label) for each in measures if each.includes_warm_up]:
         notes.append(f"The counts of {join_names(labels, None)} include the warm-up.")
     rows = []
@@ -184,12 +176,12 @@ def _failure_measures(columns: Columns, named: Sequence[str]) -> tuple[list[_Mea
 
 def _describe_late_answers(columns: Columns) -> Iterator[str]:
     """Yield a sentence on the requests that have not failed, but had to wait out a fault."""
-    names = []
+    late = []
     for column in columns:
         if any(each.count(lambda counts: counts.late) for each in whole_run_requests([column])):
-            names.append(column.full_name)
-    if names:
-        variants = "every variant" if len(names) == len(columns) else join_names(names)
+            late.append(column)
+    if late:
+        variants = "every variant" if len(late) == len(columns) else name_columns(late, columns)
         yield f"With {variants}, some requests were answered only after a fault had ended."
 
 

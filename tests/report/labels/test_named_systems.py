@@ -6,6 +6,7 @@ from replication.analysis.findings import RunFindings, Verdict
 from replication.analysis.shared_sides import fold_shared_sides
 from replication.report.labels.verdicts import conclusion, describe_side_verdict, name_expectations
 from replication.report.outputs import markdown
+from tests.support import reports
 from tests.support.own_scenarios import simulate_text, summary_text
 
 pytestmark = pytest.mark.long
@@ -54,12 +55,16 @@ def test_one_copy_does_not_read_like_two(runs: list[RunFindings]) -> None:
     assert "durability on 2 disks" in two
     text = summary_text(*fold_shared_sides(runs))
     assert "With Dynamo (one), a write is acknowledged on 1 disk" in text
-    assert "on 1 disk with one and on 2 disks with two" in text
+    full = reports.terminal(*fold_shared_sides(runs), full=True)
+    assert "on 1 disk with one and on 2 disks with two" in " ".join(full.split())
 
 
 def test_a_single_run_shows_each_metric_next_to_its_limit(runs: list[RunFindings]) -> None:
     run = runs[0]
     assert {result.verdict for result in run.expectations} == {Verdict.VALID, Verdict.VIOLATED}
-    for output in (summary_text(run), " ".join(markdown([run]).split())):
-        for result in run.expectations:
-            assert " ".join(f"{result.words} (observed: {result.observed})".split()) in output
+    shared, short = " ".join(markdown([run]).split()), summary_text(run)
+    for result in run.expectations:
+        assert " ".join(f"{result.words} (observed: {result.observed})".split()) in shared
+        mark = "met" if result.verdict is Verdict.VALID else "MISSED"
+        assert f"expected {result.limit}" in short
+        assert f"{result.observed} ({mark})" in short

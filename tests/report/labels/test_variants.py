@@ -115,7 +115,8 @@ def test_variants_are_columns_if_they_fit() -> None:
 @pytest.mark.parametrize("count", [3, 6])
 def test_variants_with_more_than_four_columns_are_rows_below_the_question(count: int) -> None:
     question, remark, *lines = printed_lines(70, count)
-    assert (question, remark) == (sample().question, "It is.")
+    assert question == sample().question
+    assert remark.startswith("Passed: every expectation was met. It is.")
     assert not any("It is" in line for line in lines)
     assert [line.split()[:2] for line in lines if re.match(r"v\d ", line)] == [
         [f"v{index}", outage] for outage in ("347", "9.00") for index in range(count)

@@ -11,8 +11,8 @@ from replication.report.labels.verdicts import (
     describe_side_verdict,
     describe_verdict,
 )
+from replication.report.outputs import markdown
 from tests.support import findings_sample as sample
-from tests.support.own_scenarios import summary_text
 
 
 def run_with(*promised, violated=(), name="demo"):
@@ -84,11 +84,11 @@ def test_one_seed_with_a_violation_is_enough_to_withhold_the_sentence():
 
 @pytest.mark.parametrize("answer", ["", "An answer."])
 @pytest.mark.parametrize("has_expectations", [False, True])
-def test_the_summary_names_the_guarantees_once(answer, has_expectations):
+def test_the_shared_summary_names_the_guarantees_once(answer, has_expectations):
     run = replace(run_with("durability"), answer=answer, answer_form=answer)
     if not has_expectations:
         run.expectations = []
-    assert summary_text(run).count("met its guarantees (durability)") == 1
+    assert markdown([run]).count("met its guarantees (durability)") == 1
 
 
 def test_a_weaker_guarantee_is_named_in_place_of_the_property():

@@ -72,11 +72,10 @@ def test_a_strict_quorum_is_blamed_only_if_a_fallback_exists(tmp_path: Path, nod
 
 
 @pytest.mark.long
-def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:
+def test_read_modify_write_method_appears_in_every_report(tmp_path: Path) -> None:
     findings = run(tmp_path, COUNTER)
     for text in (
-        reports.terminal(findings),
-        reports.terminal(findings, findings),
+        reports.terminal(findings, full=True),
         reports.html(findings),
         reports.markdown(findings),
         outputs.markdown([findings]),

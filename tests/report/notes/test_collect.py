@@ -103,7 +103,7 @@ def test_the_cause_of_failures_is_summarised_once_if_the_question_is_about_them(
 @pytest.mark.parametrize(
     ("subject", "priority"),
     [
-        (client_policy.READ_MODIFY_WRITE, Priority.EXPLANATION),
+        (client_policy.TRANSACTIONS, Priority.EXPLANATION),
         (client_policy.REFUSED_REQUESTS, Priority.DETAIL),
     ],
 )

@@ -90,7 +90,7 @@ def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, te
 def test_a_long_template_cannot_push_an_outage_out_of_the_summary(tmp_path):
     template = f'answer = "{"All is well. " * 60}"\n'
     text = summary_text(*simulate_text(tmp_path, template + MAJORITY_CRASHES))
-    assert re.search(r"longest write outage ≥?\d", text)
+    assert re.search(r"Longest write outage ≥?\d", text)
 
 
 def draw_scenario(rng: Random) -> str:

@@ -66,24 +66,17 @@ def test_a_busy_machine_gets_a_warning_the_table_and_the_simulate_command() -> N
         side.machine = MachineReport(0.85, 0.385)
     command = "replication simulate leader-crash --seed 7"
     lines = printed(run)
-    assert lines[:2] == [run.question, warning]
+    verdict = "Inconclusive: the run cannot decide 1 expectation for Raft."
+    assert " ".join(lines).startswith(f"{run.question} {verdict} {warning}")
     assert any(line.startswith("Longest write outage") and "347 ms" in line for line in lines)
-    assert lines[-5:] == [
-        f"Try: {command}",
-        f"Report: {run.folder}/report.html",
-        f"Failover report: {run.folder}/failover.html",
-        f"Conflict report: {run.folder}/conflicts.html",
-        f"Reproduce: {run.again}",
-    ]
+    assert lines[-2:] == [f"Try: {command}", f"Report: {run.folder}/report.html"]
     assert command in reports.html(run)
     run.verdict = run.expectations[2].verdict = Verdict.VIOLATED
-    assert "  ✘ Raft: expected that outage is below 1s (observed: 2 s)" in printed(run), (
-        "a failure is never hidden"
-    )
+    assert any("(MISSED)" in line for line in printed(run)), "a failure is never hidden"
 
 
 def test_the_headline_is_not_wrapped_between_a_number_and_its_unit() -> None:
     text = f"{'x' * 75} 82.3 % of writes."
     run = replace(run_with(Verdict.VALID), answer=text, answer_form=text)
-    assert printed(run)[2] == "82.3 % of writes."
+    assert printed(run)[3].startswith("82.3 % of writes.")
     assert "82.3\N{NO-BREAK SPACE}% of writes.<" in reports.html(run)

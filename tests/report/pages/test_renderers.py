@@ -110,11 +110,11 @@ def test_the_terminal_shows_guarantees_verdicts_witness_and_next_steps() -> None
         "n1 acknowledged c1:401",
         "and 37 more violations",
         "expectations met).",
-        "Report: runs/latest/report.html",
+        "\nReproduce: uv run replication compare split-writers --seed 7\n",
     ]
     positions = [text.index(phrase) for phrase in order]
     assert positions == sorted(positions)
-    assert text.endswith("\nReproduce: uv run replication compare split-writers --seed 7\n")
+    assert text.endswith("\nReport: runs/latest/report.html\n")
 
 
 @pytest.mark.long

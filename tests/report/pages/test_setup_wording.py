@@ -34,12 +34,12 @@ def test_a_regional_level_is_not_blamed_on_the_strict_quorum(tmp_path: Path) -> 
 
 
 def test_a_shared_side_is_not_named_after_one_variant(tmp_path: Path) -> None:
-    text = """cluster = { nodes = 5, zones = 3 }
+    text = """cluster = { nodes = 5, regions = ["London", "Dublin", "Paris"] }
     variant = [{ name = "one", set = ["w=1"] }, { name = "two", set = ["w=2"] }]"""
     shown = summary_text(*simulate_text(tmp_path, BOTH + text))
     assert "The leader of Raft was in" in shown
     assert ": The leader of Raft" not in shown
-    assert "Raft 5 copies" in shown
+    assert "Raft: 5 copies" in shown
 
 
 def test_the_basis_of_a_model_follows_the_settings_of_its_variants(tmp_path: Path) -> None:

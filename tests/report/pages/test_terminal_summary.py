@@ -4,6 +4,7 @@ import re
 from copy import deepcopy
 from dataclasses import replace
 from io import StringIO
+from pathlib import Path
 
 import pytest
 from rich.console import Console
@@ -150,22 +151,21 @@ def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated(
 @pytest.mark.long
 def test_the_notice_of_stretched_variants_precedes_their_results() -> None:
     runs = [replace(run, stretch=n) for n, run in enumerate(variants(16, ("leader",)), 1)]
-    lines = reports.terminal(*runs).splitlines()
-    assert lines[1].startswith(stretch_notice(run.stretch for run in runs))
+    answer = reports.terminal(*runs).partition("\n\n")[0]
+    assert stretch_notice(run.stretch for run in runs) in words(answer)
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_the_paths_include_the_reports_that_were_written(tmp_path, count: int) -> None:
-    runs = [replace(run, folder=str(tmp_path / str(n))) for n, run in enumerate(variants(count))]
+def test_the_only_path_is_that_of_the_report_which_links_to_the_other_pages(count: int) -> None:
+    runs = [replace(run, folder=f"runs/{n}") for n, run in enumerate(variants(count))]
     runs[0].sides["leader"].failovers[0].old_leader = "n3"
-    blocks = outputs.summary_blocks(runs, tmp_path / "report.html")
-    paths = {b.text for b in blocks if isinstance(b, Command) and " report" in b.label}
+    blocks = outputs.summary_blocks(runs, Path("runs/all/report.html"))
+    folder = "runs/0" if count == 1 else "runs/all"
+    assert [Path(b.text) for b in blocks if isinstance(b, Command)] == [Path(folder, "report.html")]
     stems = [stem for stem, _ in reports_of_run(runs[0], "report.html")]
     assert stems == ["failover", "conflicts"]
-    assert paths == {f"{runs[0].folder}/{stem}.html" for stem in stems}
-    for side in runs[0].sides.values():
-        side.faults, side.failovers = [], []
-    assert "failover.html" not in reports.terminal(runs[0])
+    links = re.findall(r'data-href="([^"]+)"', reports.html(*runs))
+    assert {f"{'../0/' * (count > 1)}{stem}.html" for stem in stems} <= {*links}
 
 
 @pytest.mark.long
@@ -183,15 +183,14 @@ def test_a_self_reported_power_loss_is_flagged_next_to_the_result(count: int, di
 
 
 @pytest.mark.long
-def test_long_notes_give_way_to_short_ones_and_are_counted() -> None:
+def test_the_full_output_begins_with_the_summary_and_adds_the_causes_of_slow_requests() -> None:
     [run] = variants(1)
     run.sides["leader"].conditions = "The model has no witness."
-    run.sides["leaderless"].causes = [f"cause {number} " * 20 for number in range(6)]
-    text = reports.terminal(run)
-    assert run.sides["leader"].conditions in text
-    shown = sum(f"cause {number}" in words(text) for number in range(6))
-    assert 0 < shown < 6
-    assert f"{6 - shown} more notes" in words(text)
+    run.sides["leaderless"].causes = ["The disk was slow."]
+    short, full = reports.terminal(run), reports.terminal(run, full=True)
+    assert words(full).startswith(words(short).partition("Add --full")[0])
+    assert run.sides["leader"].conditions in short
+    assert ("The disk was slow." in short, "The disk was slow." in full) == (False, True)
 
 
 @pytest.mark.long
@@ -217,5 +216,5 @@ def test_every_reason_for_a_failure_is_shown() -> None:
     run.verdict = side.verdict = check.verdict = Verdict.VIOLATED
     failures = [line for line in reports.terminal(run).splitlines() if "✘" in line]
     assert len(failures) == 31
-    assert side.title in failures[-1]
-    assert check.check in failures[-1]
+    assert side.title in failures[0]
+    assert check.summary[:20] in failures[0]

@@ -2,6 +2,7 @@
 
 import re
 from copy import deepcopy
+from pathlib import Path
 
 import pytest
 
@@ -25,7 +26,7 @@ from replication.report.labels.failover_steps import successor
 from replication.report.pages.run_report import run_report
 from replication.report.pages.summary import main_table
 from replication.report.pages.sweep_report import sweep_report
-from replication.report.pages.topic_reports import reports_of_run, topic_report_paths
+from replication.report.pages.topic_reports import reports_of_run, topic_page_links
 from replication.report.sections.fault_tables import fault_groups
 from replication.report.storage.run_directory import read_findings
 from replication.wording.printable import join_units
@@ -363,8 +364,9 @@ def test_a_primary_that_regains_its_role_has_no_failover_steps(tmp_path):
 @pytest.mark.long
 def test_the_variant_with_the_split_brain_is_linked_and_shows_it(tmp_path):
     _, unfenced = runs = simulate(tmp_path, FENCING)
-    [link] = topic_report_paths(runs)
-    assert (link.text, "unfenced" in link.label) == (f"{unfenced.folder}/failover.html", True)
+    [link] = topic_page_links(runs)
+    assert link.href == f"../{Path(unfenced.folder).name}/failover.html"
+    assert "unfenced" in link.text
     side = unfenced.sides["leader"]
     assert [impact.lost_writes for impact in side.fault_impacts] == [0, side.conflicts.lost_count]
     split = side.split_brains[0]

@@ -181,16 +181,15 @@ def test_a_run_without_a_fault_has_its_regions_as_rows():
     ]
 
 
-# With zones, updates race, and the summary has to report their retries.
 @pytest.mark.long
-@pytest.mark.parametrize(("has_zones", "lines_max"), [(False, 39), (True, 45)])
-def test_the_summary_of_a_crash_during_updates_is_short(has_zones, lines_max):
+@pytest.mark.parametrize("has_zones", [False, True])
+def test_the_summary_of_a_crash_during_updates_is_short(has_zones):
     scenario = tomllib.loads(UPDATES)
     if not has_zones:
         del scenario["cluster"]["zones"]
     run, _ = run_plan(read_scenario(scenario, "mine", "mine.toml").plan)
     blocks = outputs.summary_blocks([replace(run, folder="runs/mine")], width=80)
-    assert len(blocks_to_text(blocks, 80).splitlines()) <= lines_max
+    assert len(blocks_to_text(blocks, 80).splitlines()) <= 30
 
 
 def test_coexisting_leaders_are_not_reported_as_a_moving_one():

@@ -20,7 +20,7 @@ from replication.plan.quantity import BelowRange, LowerBound
 from replication.report import outputs
 from replication.report.documents.model import Table
 from replication.report.pages import summary
-from replication.report.pages.topic_reports import topic_report_paths
+from replication.report.pages.topic_reports import topic_page_links
 from tests.support import findings_sample, reports
 from tests.support.findings_sample import derive
 from tests.support.histories import MS, Script
@@ -398,13 +398,15 @@ def test_seeds_and_variants_have_each_cell_on_one_line(tmp_path):
     variants = simulate_text(tmp_path, UPDATES_IN_A_PARTITION + quorums)
     for runs in seeds, variants:
         lines = reports.terminal(*runs, width=80).splitlines()
-        for cells in reports.rows_of(summary.main_table(runs, abridged=True)).values():
+        [table] = (b for b in outputs.summary_blocks(runs, width=80) if isinstance(b, Table))
+        for cells in reports.rows_of(table).values():
             for cell in cells:
                 assert any(cell in line and len(line) <= 80 for line in lines), cell
-    assert sum(isinstance(block, Table) for block in outputs.summary_blocks(seeds)) == 1
     [shown] = (run for run in seeds if f"This is seed {run.seed}." in summary_text(*seeds))
-    assert f"With seed {shown.seed}, the leader" in summary_text(*seeds)
-    assert [str(Path(link.text).parent) for link in topic_report_paths(seeds)] == [shown.folder] * 2
+    assert f"With seed {shown.seed}, the leader" in outputs.markdown(seeds)
+    assert [Path(link.href).parent.name for link in topic_page_links(seeds)] == [
+        Path(shown.folder).name
+    ] * 2
 
 
 def test_the_setup_names_the_settings_that_can_cause_a_harm(tmp_path):
@@ -546,7 +548,7 @@ def test_a_named_metric_is_not_repeated_among_the_standard_rows(name):
     assert next(iter(named)) == reports.named_rows([side], name)[0].label
 
 
-def test_failed_writes_that_took_effect_are_counted_next_to_the_cause(tmp_path):
+def test_failed_writes_that_took_effect_are_counted_in_the_full_output(tmp_path):
     text = """
 run = { duration = "1200ms", warmup = "0s", side = "leaderless", operation_timeout = "300ms" }
 cluster.nodes = 3
@@ -558,7 +560,7 @@ fault = [{ kind = "pause", target = "n3", at = "200ms", for = "600ms" }]
     visible = metric_value(run.sides["leaderless"], "unknown-visible")
     assert visible > 0
     assert f"unknown outcome, at least {visible:.0f} took effect" in " ".join(
-        reports.terminal(run).split()
+        reports.terminal(run, full=True).split()
     )
 
 

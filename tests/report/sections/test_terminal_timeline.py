@@ -17,7 +17,7 @@ from replication.report.documents.markdown import blocks_to_markdown
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.sections.terminal_timeline import timeline_blocks
 from tests.support import findings_sample as sample
-from tests.support.own_scenarios import simulate_text, summary_text
+from tests.support.own_scenarios import simulate_text
 
 MS = 1_000_000
 WIDTH = 48  # 8 columns for the names, and 40 of 100 ms each
@@ -60,7 +60,7 @@ def test_requests_are_drawn_at_their_time_below_the_fault():
         "Raft    ▁▁▁▁▁▁▁▁▁▁█▆▄▂▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
         "Dynamo  ▁▁▁▁▁▁▁▁▁▁x▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁XX▁▁▁▁▁▁▁▁",
     ]
-    assert "from 0 to 400 ms." in " ".join(draw(crash())[4:])
+    assert "up to 400 ms." in " ".join(draw(crash())[4:])
 
 
 def test_at_a_low_rate_no_effect_is_drawn_before_its_fault():
@@ -186,4 +186,4 @@ fault = [{ kind = "kill", target = "leader", at = "1s" }]
         r"Failed writes: Raft 0 of \d+, Dynamo 0 of .* outage: Raft \d+ ms, Dynamo n", run.answer
     )
     [elected] = [s for s in run.sides["leader"].failovers[0].steps if s.name == StepName.ELECTED]
-    assert f". {elected.detail.split()[0]} was elected " in summary_text(run)
+    assert f". {elected.detail.split()[0]} was elected " in outputs.markdown([run])

@@ -69,7 +69,7 @@ def test_the_timeline_equals_a_recount_of_all_requests(seed, monkeypatch):
     for length in (36, 72):
         printed = reports.terminal(run, width=len(name) + length)
         [line] = re.findall(rf"^{re.escape(name)}(.*)\nBars show", printed, re.M)
-        [peak] = re.findall(r"from 0 to (\S+ \w+)\.", " ".join(printed.split()))
+        [peak] = re.findall(r"request, up to (\S+ \w+)\.", " ".join(printed.split()))
         columns = [[] for _ in range(length)]
         for request in requests:
             at_ns = request.phase_ns - history.measure_start_ns

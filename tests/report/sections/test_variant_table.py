@@ -109,7 +109,7 @@ def test_variants_separate_the_failures_of_the_two_sides(runs, folder):
 
 @pytest.mark.long
 def test_rows_have_the_figures_of_the_columns(runs):
-    as_rows, *_, as_columns = variant_tables(summary.compared_columns(runs), runs[0].measures)
+    as_rows, *_, as_columns = variant_tables(summary.compared_columns(runs), runs[0].measures, [])
     by_variant = [tuple(cells) for cells in reports.figures_of(as_rows).values()]
     assert len(by_variant) == 4
     assert by_variant == [*zip(*reports.figures_of(as_columns).values(), strict=True)]
@@ -269,7 +269,7 @@ def test_the_narrowest_form_has_a_sentence_for_a_column_that_is_mostly_zero():
     runs = sample_runs("abcde")
     runs[3].sides["leader"].availability["reads"].unserved = 12
     derive(runs[3].sides["leader"], "requests")
-    *_, narrowest, _ = variant_tables(summary.compared_columns(runs), runs[0].measures)
+    *_, narrowest, _ = variant_tables(summary.compared_columns(runs), runs[0].measures, [])
     assert narrowest.columns[1:] == ["longest write outage"]
     assert narrowest.note.startswith("Reads failed, of 1,904: 12 with Raft (d), and otherwise 0.")
 

@@ -34,7 +34,7 @@ from replication.experiments.built_in.shared.timing import Experiment, Target, n
 from replication.experiments.built_in.shared.ways import could_have_updates, method_of, ways_of
 from replication.plan.faults import TargetRole
 from replication.plan.load import overrides_any
-from replication.plan.outline import outline_setup
+from replication.plan.outline import describe_load
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import Family
 from replication.wording.amounts import format_exact_duration
@@ -163,7 +163,7 @@ def writing_experiment(
         text = _describe_stress(stress, setup, target)
         own = loads.stressed(own, stress)
     else:
-        text = ", ".join(outline_setup(setup.plan).clients[:-1])
+        text = ", ".join(describe_load(setup.plan))
     is_described = _is_users_workload(setup) or any(
         path.startswith("workload.update") or path.endswith(".versions") for path in setup.given
     )

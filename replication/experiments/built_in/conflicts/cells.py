@@ -95,11 +95,43 @@ class Cell:
         total = self.writes.total if self.writes else 0
         return parts | {"fine": max(total - sum(parts.values()), 0)}
 
-    @cached_property
+    @property
     def lines(self) -> list[Line]:
         """The lines, with a mark on each figure that misses a limit."""
+        return [[Span(text), *marks(verdict)] for text, verdict in self._topics.values()] or [
+            [Span("not available" if self.case.refusal else "not run", "note")]
+        ]
+
+    @property
+    def main_lines(self) -> list[Line]:
+        """The lines without the latencies that miss no limit, and without minor outcomes."""
+        kept: dict[str, list[Span]] = {}
+        for topic, (text, verdict) in self._topics.items():
+            is_minor = topic == WriteOutcome.RETRIED.name and kept
+            is_latency = topic == "median" or topic in self._latency_topics
+            if verdict is not Verdict.VALID or not (is_minor or is_latency):
+                kept[topic] = [Span(text), *marks(verdict)]
+        if "kept" in kept:
+            kept["raced"] += [Span(", "), *kept.pop("kept")]
+        return [*kept.values()] or self.lines
+
+    @property
+    def median(self) -> str:
+        """The median write, if the cell has one."""
+        # In a partition, the successes would be only those of the luckier clients.
+        if not self.writes or self.writes.median_ms is None or self.writing.load is Load.PARTITION:
+            return ""
+        return format_duration(self.writes.median_ms * 1e6)
+
+    @property
+    def _latency_topics(self) -> set[str]:
+        return {anomaly_of(limit) for limit in self._judgements if limits.is_latency(limit)}
+
+    @cached_property
+    def _topics(self) -> dict[str, tuple[str, Verdict]]:
+        """The text of each line and the verdict on it, by its metric or another topic."""
         if self.writes is None:
-            return [[Span("not available" if self.case.refusal else "not run", "note")]]
+            return {}
         texts = dict(self._describe(self.writes))
         verdicts: dict[str, Verdict] = {}
         for limit, judgement in self._judgements.items():
@@ -111,7 +143,7 @@ class Cell:
             ):
                 texts[topic] = f"{limits.name_limit(limit)} {judgement.figure}".strip()
             verdicts[topic] = worst_verdict([judgement.verdict, verdicts.get(topic, Verdict.VALID)])
-        return [[Span(t), *marks(verdicts.get(k, Verdict.VALID))] for k, t in texts.items()]
+        return {topic: (text, verdicts.get(topic, Verdict.VALID)) for topic, text in texts.items()}
 
     def _describe(self, writes: Writes) -> Iterator[tuple[str, str]]:
         """Yield the metric or another topic of each line, and its text."""
@@ -128,9 +160,8 @@ class Cell:
             yield "raced", f"{writes.raced or 0:,} of {writes.total:,} raced"
             yield "kept", "all kept" if writes.is_exact else "no loss seen"
         yield from ((metric, describe_anomaly(metric, each)) for metric, each in anomalies.items())
-        # In a partition, the successes would be only those of the luckier clients.
-        if writes.median_ms is not None and self.writing.load is not Load.PARTITION:
-            yield "median", f"median {format_duration(writes.median_ms * 1e6)}"
+        if self.median:
+            yield "median", f"median {self.median}"
 
     def anomalies(self) -> dict[str, Count]:
         """Return the highest count of the wrong data that is no outcome of a write."""

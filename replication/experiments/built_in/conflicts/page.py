@@ -26,6 +26,7 @@ from replication.experiments.built_in.shared.records import Case, Clients, Help,
 from replication.report.documents.html import template_environment
 from replication.report.documents.model import (
     Block,
+    Bullets,
     Chart,
     Facts,
     Heading,
@@ -126,14 +127,14 @@ class ConflictPage(LimitPage):
         if self.report.could_have_updates:
             yield Paragraph(_NO_UPDATES)
 
-    def results(self) -> Iterator[Block]:
-        yield from self._tables()
+    def results(self, *, is_short: bool) -> Iterator[Block]:
+        yield from self._short_tables() if is_short else self._tables()
         refusals = self.describe_refusals(lambda case: upper_first(case.label))
         yield from map(Paragraph, refusals)
         yield from self.alternatives()
         yield from map(Paragraph, dict.fromkeys(self._describe_undecided()))
-        yield from self._settings()
-        yield from self._example()
+        yield from () if is_short else self._settings()
+        yield from self._example(is_short=is_short)
 
     def _describe_undecided(self) -> Iterator[str]:
         """Yield the reason for each undecided limit of a way that the answer does not describe."""
@@ -167,6 +168,23 @@ class ConflictPage(LimitPage):
             )
             yield Chart("", Markup(html), Table([_CORNER, *titles[part]], rows, content="cells"))
 
+    def _short_tables(self) -> Iterator[Block]:
+        """Yield the safety of each way, its main outcomes, and its median on the first load."""
+        rows: list[list[TableCell]] = []
+        for way in self.ways:
+            results = [each.get(way) for each in self.columns]
+            rows.append([[way.method.label, *way.synchronous], *map(_safety_lines, results)])
+            by_load = {
+                load: [r.cells.get(load) if r else None for r in results] for load in self.loads
+            }
+            for load, cells in by_load.items():
+                rows.append([Span(load, indent=1), *(c.main_lines if c else "" for c in cells)])
+            medians = [cell.median if cell else "" for cell in by_load[self.loads[0]]]
+            if any(medians):
+                position = len(rows) - len(by_load) + 1
+                rows.insert(position, [Span("median write", indent=2), *medians])
+        return self.side_by_side(_CORNER, rows)
+
     def _occurred(self) -> list[WriteOutcome]:
         return [each for each in WriteOutcome if any(cell.count(each) for cell in self._cells())]
 
@@ -187,7 +205,7 @@ class ConflictPage(LimitPage):
             yield Heading("The settings that each way of writing changes, as for --set", 3)
             yield Facts(entries)
 
-    def _example(self) -> Iterator[Block]:
+    def _example(self, *, is_short: bool) -> Iterator[Block]:
         """Yield one conflict of the first way of writing that lost most, or else raced most."""
         found = []
         for results in self.columns:
@@ -207,8 +225,14 @@ class ConflictPage(LimitPage):
             _, result, cell, example = max(found, key=lambda each: each[0])
             where = f"{result.phrase} {WHEN[cell.writing.load]}"
             yield Heading(f"One conflict: {result.column.title} with {where}", 3)
-            yield Paragraph(f"{example.outcome} The key is {example.key}. {_NAMES}")
-            yield key_history_table(example)
+            table = key_history_table(example)
+            if is_short:
+                events = (map(str, row[:2]) for row in table.rows if row[0])
+                yield Bullets([f"{at:>9}  {event}" for at, event in events], marked=False)
+                yield Paragraph(example.outcome)
+            else:
+                yield Paragraph(f"{example.outcome} The key is {example.key}. {_NAMES}")
+                yield table
 
     def setup(self) -> list[tuple[str, str]]:
         entries = super().setup()
@@ -222,7 +246,7 @@ class ConflictPage(LimitPage):
             entries.append((upper_first(load), "; ".join(texts if len(texts) > 1 else titles)))
         return entries
 
-    def method(self) -> Iterator[str]:
+    def definitions(self) -> Iterator[str]:
         yield from (outcome.definition for outcome in self._occurred())
         yield "Writes raced if they changed one key concurrently."
         if Way(Method.IN_STORE) in self.ways:
@@ -231,12 +255,14 @@ class ConflictPage(LimitPage):
         yield "A median is that of the writes that succeeded, with their reads and retries."
         if Load.PARTITION in self.loads:
             yield "The partition isolates the leader if it has clients."
-        if self.report.has_closed_loop:
-            yield "A client that waits sends nothing, so a slower way of writing has fewer writes."
         seeds = max(len(cell.runs) for cell in self._cells())
         yield f"A cell shows the worst of {seeds} runs." if seeds > 1 else "Each cell is one run."
         medians = "" if self.report.is_simulated else ", or of less than half between two medians,"
         yield f"A difference of a few writes{medians} is noise."
+
+    def caveats(self) -> Iterator[str]:
+        if self.report.has_closed_loop:
+            yield "A client that waits sends nothing, so a slower way of writing has fewer writes."
 
     def limit_tables(self) -> Iterator[Block]:
         for result in (result for results in self.columns for result in results.values()):
@@ -279,6 +305,15 @@ def heading_lines(result: Result | None) -> list[Line]:
             [Span(f"up to {pluralize(retries, 'retry', 'retries')}" if retries else "no retry")]
         )
     return lines
+
+
+def _safety_lines(result: Result | None) -> list[Line]:
+    """Return the short form of ``heading_lines``: the answer, with its condition or its reason."""
+    if result is None:
+        return heading_lines(result)
+    answer, *details = result.safety()
+    own = [Span("yours: ", "strong")] if result.writing.is_own else []
+    return [[*own, *answer], *([] if result.is_safe else details)]
 
 
 def _describe_way(result: Result) -> dict[str, Any]:

@@ -76,11 +76,12 @@ class FailoverPage(LimitPage):
     def column_verdicts(self) -> list[Answer]:
         return self.answers
 
-    def results(self) -> Iterator[Block]:
+    def results(self, *, is_short: bool) -> Iterator[Block]:
         yield from self._tables()
         yield from self._below_tables()
         yield from self._guarantees()
-        yield from self._failovers()
+        if not is_short:
+            yield from self._failovers()
 
     def json_columns(self) -> list[dict[str, Any]]:
         return [exports.describe_column(answer, self.scope) for answer in self.answers]
@@ -194,7 +195,7 @@ class FailoverPage(LimitPage):
             if any(each.has_rejoined for each in found):  # most runs end before the restart
                 yield Paragraph("The old leader rejoined as a follower when it was restarted.")
 
-    def method(self) -> Iterator[str]:
+    def definitions(self) -> Iterator[str]:
         report = self.report
         has_writes = any("writes" in each.outages for run in self.runs() for each in run.groups)
         yield f"In an outage, no {'write' if has_writes else 'read'} succeeds."
@@ -216,13 +217,15 @@ class FailoverPage(LimitPage):
             yield f"A range covers up to {seeds} runs, and a count is that of the worst run."
         if any(run.is_longest for run in self.runs()):
             yield "One run of each fault has the longest election timeouts."
-        if rates := sorted({case.sampled_rate_per_s for case in report.cases} - {0}):
+        if any(run.is_reduced and not run.steady_ns for run in self.runs()):
+            yield "Further runs sampled the outages with at most 100 writes/s."
+
+    def caveats(self) -> Iterator[str]:
+        if rates := sorted({case.sampled_rate_per_s for case in self.report.cases} - {0}):
             rate = join_names([f"{each:,g}" for each in rates], None, "or")
             yield "The request rate is too low to show the length of an outage, so that was sampled"
             yield f"at {rate} operations/s."
-        if any(run.is_reduced and not run.steady_ns for run in self.runs()):
-            yield "Further runs sampled the outages with at most 100 writes/s."
-        if report.has_closed_loop:
+        if self.report.has_closed_loop:
             yield "A client that waits sends nothing, so few requests fail in an outage."
 
     def limit_tables(self) -> Iterator[Block]:

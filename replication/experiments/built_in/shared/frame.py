@@ -81,7 +81,11 @@ class Page(ABC):
 
     @abstractmethod
     def blocks(self) -> list[Block]:
-        """Return what every format shows."""
+        """Return the whole page."""
+
+    def short_blocks(self) -> list[Block]:
+        """Return what a terminal shows without ``--full``."""
+        return self.blocks()
 
     @abstractmethod
     def as_json(self, verdict: Verdict, runs: list[dict[str, Any]]) -> object:

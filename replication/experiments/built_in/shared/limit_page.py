@@ -55,12 +55,16 @@ class LimitPage(Page):
         """Yield the findings that the table of the limits lacks, or that take its place."""
 
     @abstractmethod
-    def results(self) -> Iterator[Block]:
+    def results(self, *, is_short: bool) -> Iterator[Block]:
         """Yield the table, and whatever follows it above the setup."""
 
     @abstractmethod
-    def method(self) -> Iterator[str]:
-        """Yield the sentences without which a figure would be misunderstood."""
+    def definitions(self) -> Iterator[str]:
+        """Yield the meaning of the page's terms and figures. The short page lacks these."""
+
+    @abstractmethod
+    def caveats(self) -> Iterator[str]:
+        """Yield the sentences without which a figure of this setup would be misunderstood."""
 
     @abstractmethod
     def limit_tables(self) -> Iterator[Block]:
@@ -71,16 +75,25 @@ class LimitPage(Page):
         """Return the verdicts and the cells of each column. Durations are in milliseconds."""
 
     def blocks(self) -> list[Block]:
+        notes = [*self.definitions(), *self.caveats(), *self.report.unused]
         return [
-            *self._limits(),
-            *self.answer(),
-            *(Paragraph(text, "warning") for text in self.warnings()),
-            *help_blocks(self.help, self.report.columns, is_measured=self._has_simulated_help),
-            *limit_table.describe_acceptance(self.column_verdicts),
-            *self.results(),
+            *self._verdict(),
+            *self.results(is_short=False),
             Facts([(Span(label), text) for label, text in self.setup()]),
-            Paragraph([Span(" ".join([*self.method(), *self.report.unused]), "note")], "small"),
+            Paragraph([Span(" ".join(notes), "note")], "small"),
         ]
+
+    def short_blocks(self) -> list[Block]:
+        setup = [f"{label}: {text.removesuffix('.')}." for label, text in self.setup()]
+        text = " ".join([*setup, *self.caveats(), *self.report.unused])
+        return [*self._verdict(), *self.results(is_short=True), Paragraph(Span(text, "note"))]
+
+    def _verdict(self) -> Iterator[Block]:
+        yield from self._limits()
+        yield from self.answer()
+        yield from (Paragraph(text, "warning") for text in self.warnings())
+        yield from help_blocks(self.help, self.report.columns, is_measured=self._has_simulated_help)
+        yield from limit_table.describe_acceptance(self.column_verdicts)
 
     @property
     def _has_simulated_help(self) -> bool:

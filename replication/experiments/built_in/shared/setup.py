@@ -30,7 +30,7 @@ from replication.plan.load import (
     scenario_tables,
 )
 from replication.plan.model import Route
-from replication.plan.outline import describe_routing, describe_write, outline_setup
+from replication.plan.outline import describe_load, describe_routing, describe_write, outline_setup
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.resolution.backend_settings import setting_names
@@ -474,7 +474,7 @@ def describe_column(
         title += f" W=R={w}" if w == r else f" W={w} R={r}"
         sizes[1:] = promises.n, w, r
     outline = outline_setup(plan)
-    *load, timeout = outline.clients
+    load, timeout = describe_load(plan), outline.clients[-1]
     clients = [
         ", ".join([*load, timeout]) if with_load else timeout,
         f"they {describe_routing(plan, family)}",

@@ -125,7 +125,8 @@ def _progress(quiet: bool) -> Iterator[Callable[[Status], None]]:
             area.show([[Span(latest[0], "note")], *cluster_lines(status.clusters)])
         elif is_first and not (area.is_visible or quiet):
             echo(latest[0], err=True)
-            printer.start()
+            if sys.platform != "emscripten":  # a browser cannot start a thread
+                printer.start()
 
     try:
         yield show

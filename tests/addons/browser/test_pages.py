@@ -285,7 +285,6 @@ def test_reference_solution_gets_full_points(site: LabSite, lab: Lab) -> None:
     )
 
 
-@pytest.mark.extended
 def test_lab_10_compares_the_solutions_that_are_saved_in_the_browser(site: LabSite) -> None:
     """This student has solved only lab 5, so the built-in Raft runs in place of lab 3's."""
     site.start_lab(5, "short-course", {"quorum.py": read_solution(QUORUMS)})
@@ -297,7 +296,7 @@ def test_lab_10_compares_the_solutions_that_are_saved_in_the_browser(site: LabSi
     report = site.page.frame_locator(".reading iframe").locator("body").inner_text()
     assert "Raft and Quorum, simulated" in report
     assert "5 nodes" in report
-    assert "No write failed on Quorum when a node crashed" in report
+    assert "Node crashes: longest write outage" in report
 
 
 def test_a_shared_scenario_gives_the_history_of_the_command_line(

@@ -331,6 +331,17 @@ def test_a_replica_may_use_any_private_name() -> None:
     assert (replica.fired_timers, replica._pending) == (["t"], {"own": 1})
 
 
+def test_a_listing_reuses_the_message_of_a_key_only_while_nothing_in_it_changes() -> None:
+    core, replica = start_core(FakeDisk(), RecordingReplica)
+    siblings = replica.values["k"] = [Value(b"v", "c1", 1)]
+    [first], [again] = core.contents(), core.contents()
+    assert again is first
+    siblings.append(Value(b"w", "c2", 1))
+    assert [len(key.versions) for key in core.contents()] == [2]
+    replica.preference_list = lambda key: ("n2",)
+    assert [key.owners for key in core.contents()] == [["n2"]]
+
+
 @pytest.mark.parametrize("member", [lambda self, key, count: (), lambda self: (), {"k": "n2"}])
 def test_a_wrong_preference_list_fails_when_it_is_due(member: object) -> None:
     members = {"preference_list": member, "__module__": __name__}

@@ -467,7 +467,7 @@ def test_own_protocols_run_side_by_side_with_the_twists_of_their_labs(student, q
 @pytest.mark.extended
 @exercise(
     [10],
-    rf"{QUICK}(?m:$)",
+    rf"{QUICK} --set w=2 --set r=2",
     rf"{QUICK} (--leader log:backend) (--leaderless quorum:backend)",
     r"for the built-in Dynamo, take the column (\S+)\.",
 )

@@ -23,7 +23,7 @@ from replication.history.files import read_history, write_history
 from replication.plan.model import Expectation
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.report.labels.verdicts import conclusion, describe_verdict
+from replication.report.labels.verdicts import describe_verdict, state_verdict
 from tests.support import reports
 from tests.support.faulty.planted_histories import backward_read, lost_write, vanished_write
 from tests.support.histories import (
@@ -108,8 +108,10 @@ def test_a_latency_bound_does_not_pass_a_side_without_guarantees() -> None:
     assert result.expectations[0].verdict is Verdict.VALID
     assert result.verdict is Verdict.UNKNOWN
     result.answer = "Something was measured."
-    advice = "so the verdict is unknown without an [[expect]] on its data; 1 of 1 exp"
-    assert f"Dynamo makes no guarantees that can be checked, {advice}" in conclusion([result])
+    advice = "so the verdict is unknown without an [[expect]] on its data."
+    assert f"Dynamo makes no guarantees that can be checked, {advice}" in " ".join(
+        state_verdict([result])
+    )
     cases = ElementTree.fromstring(reports.junit(result)).findall("*[2]/testcase/error")
     assert [element.get("message") for element in cases] == [
         "it makes no guarantees that can be checked"

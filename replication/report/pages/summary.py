@@ -38,10 +38,10 @@ from replication.report.labels.variants import (
 )
 from replication.report.labels.verdicts import (
     VERDICT_STYLES,
-    conclusion,
     describe_kept_guarantees,
     describe_verdict,
     name_expectations,
+    state_verdict,
     variant_name,
 )
 from replication.report.notes.collect import collect_notes, note_paragraphs
@@ -157,8 +157,7 @@ def note_blocks(runs: Sequence[RunFindings], notes: Sequence[Note]) -> Iterator[
     yield from differences(runs)
     yield from note_paragraphs(notes, Priority.EXPLANATION)
     judged, _ = split_controls(runs)
-    if text := " ".join([conclusion(judged), *describe_kept_guarantees(judged)]).strip():
-        yield Paragraph(text)
+    yield Paragraph(" ".join([*state_verdict(judged), *describe_kept_guarantees(judged)]))
     if expectations := name_expectations(judged):
         lines = [
             Span(text, "" if verdict is Verdict.VALID else VERDICT_STYLES[verdict])

@@ -1,8 +1,8 @@
 """The table of the short summary: the measures with their limits, and the failures of each fault.
 
 The counts of its phases add up to their total. Regions and the sides of a partition get
-rows only if their clients fared differently. A limit that was met adds a row only if it applies to
-all columns.
+rows only if their clients fared differently. With more than two columns, a limit that was met is
+shown only if it applies to all of them.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,12 +16,14 @@ from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import BY_REGION, Metric, metric_path
 from replication.plan.quantity import BelowRange
 from replication.report.documents.figures import Absence, Amount, Fraction, Value
+from replication.report.documents.series import Series
 from replication.report.labels.figure_rows import (
     Columns,
     FigureRow,
     has_seeds,
     is_measured,
     is_withheld,
+    name_columns,
     read_alike,
     sides_of,
 )
@@ -39,6 +41,7 @@ _PHASES_MAX = 8  # with more, as in a storm of faults, the table has only the to
 _AFFECTED_MIN, _WORSE_FRACTION = 10, 0.25
 # Regions get rows if one's latency exceeds another's by this factor, and by this many milliseconds.
 _SLOWER_FACTOR, _SLOWER_MS = 1.25, 10
+_Results = list[list[ExpectationResult]]  # of each column
 
 
 def short_rows(
@@ -49,45 +52,54 @@ def short_rows(
     If the summary ``has_events``, the rows omit delays, and the limits that were met.
     """
     columns = [column.series for column in compared]
-    # For the path of each metric that has a limit: its results in each column.
-    limits: dict[str, list[list[ExpectationResult]]] = {}
+    limits = _limits(compared)
+    if has_events:
+        limits = {path: results for path, results in limits.items() if not _are_met(results)}
+    found = _metrics(columns, named, has_limits=bool(limits))
+    marks = {}
+    for path, results in limits.items():
+        is_common = all(results) and len({each.limit for own in results for each in own}) == 1
+        if is_common or len(columns) <= 2 or not _are_met(results):
+            marks[_position(found, metric_rows.values_at(columns, path))] = results
+    for values in metric_rows.wrong_data_values(columns, named):
+        _position(found, values)
+    has_regional_rows = any(each.metric.path.startswith("regions.") for each in found)
+    rows = [*metric_rows.reliability_rows(columns)] if len(sides_of(columns)) > 2 else []
+    for position, values in enumerate(found):
+        names_warm_up = values.includes_warm_up and values.metric.name == "acknowledged-writes"
+        first, *details = metric_rows.metric_rows(replace(values, includes_warm_up=names_warm_up))
+        rows += [_with_limits(first, columns, marks[position]) if position in marks else first]
+        rows += details
+        if (position in marks or not named) and not has_regional_rows:
+            rows += _region_rows(columns, values.metric)
+    # A row has the median of several seeds, which need not be the figure that missed its limit.
+    marked = (each for results in marks.values() for own in results for each in own)
+    shown = [r for r in marked if r.verdict is Verdict.VIOLATED and not has_seeds(columns)]
+    fields = ["given_up", "failed"] if has_events else ["given_up", "late", "slow", "failed"]
+    return [*rows, *_outcome_rows(compared, fields, with_phases=with_phases)], shown
+
+
+def _limits(compared: Sequence[Column]) -> dict[str, _Results]:
+    """Return the results of the expectations on each metric, by its path."""
+    limits: dict[str, _Results] = {}
     for position, column in enumerate(compared):
         for result in (each for run in column.runs for each in run.expectations):
             if result.measure and result.side == column.series.family and not column.is_control:
                 own = limits.setdefault(metric_path(result.measure), [[] for _ in compared])
                 own[position].append(result)
-    if has_events:
-        limits = {path: results for path, results in limits.items() if not _are_met(results)}
-    rows = [*metric_rows.reliability_rows(columns)] if len(sides_of(columns)) > 2 else []
-    found = _metrics(columns, named, has_limits=bool(limits))
-    for path, results in limits.items():
-        is_common = all(results) and len({each.limit for own in results for each in own}) == 1
-        if is_common or not _are_met(results):
-            _position(found, metric_rows.values_at(columns, path))
-    for values in metric_rows.wrong_data_values(columns, named):
-        _position(found, values)
-    marks = {_position([*found], metric_rows.values_at(columns, p)): r for p, r in limits.items()}
-    has_regional_rows = any(each.metric.path.startswith("regions.") for each in found)
-    shown: list[ExpectationResult] = []
-    for position, values in enumerate(found):
-        is_total = values.metric.name == "acknowledged-writes"
-        first, *details = metric_rows.metric_rows(
-            replace(values, includes_warm_up=values.includes_warm_up and is_total)
-        )
-        results = marks.get(position, [])
-        judged = [each for own in results for each in own]
-        if len(bounds := {each.limit for each in judged}) == 1:
-            first = replace(first, label=f"{first.label}, expected {min(bounds)}")
-            if not has_seeds(columns):
-                shown += (each for each in judged if each.verdict is Verdict.VIOLATED)
-        if len(bounds) == 1 or not _are_met(results):
-            worst = [worst_verdict(r.verdict for r in own) if own else None for own in results]
-            first = replace(first, verdicts=worst)
-        rows += [first, *details]
-        if (results or not named) and not has_regional_rows:
-            rows += _region_rows(columns, values.metric)
-    fields = ["given_up", "failed"] if has_events else ["given_up", "late", "slow", "failed"]
-    return [*rows, *_outcome_rows(compared, fields, with_phases=with_phases)], shown
+    return limits
+
+
+def _with_limits(row: FigureRow, columns: Columns, results: _Results) -> FigureRow:
+    """Add the limits to the label of a row, and their verdicts to its cells."""
+    limited: dict[str, list[Series]] = {}
+    for column, own in zip(columns, results, strict=True):
+        for limit in dict.fromkeys(each.limit for each in own):
+            limited.setdefault(limit, []).append(column)
+    texts = [f"{limit} for {name_columns(own, columns)}" for limit, own in limited.items()]
+    label = f"{row.label}, expected {join_names(texts if len(texts) > 1 else [*limited], None)}"
+    verdicts = [worst_verdict(each.verdict for each in own) if own else None for own in results]
+    return replace(row, label=label, verdicts=verdicts)
 
 
 def _metrics(columns: Columns, named: Sequence[str], *, has_limits: bool) -> list[MetricValues]:
@@ -121,7 +133,7 @@ def _position(found: list[MetricValues], values: MetricValues) -> int:
     return len(found) - 1
 
 
-def _are_met(results: Sequence[Sequence[ExpectationResult]]) -> bool:
+def _are_met(results: _Results) -> bool:
     return all(each.verdict is Verdict.VALID for own in results for each in own)
 
 

@@ -4,7 +4,11 @@ import pytest
 
 from replication.analysis.findings import RunFindings, Verdict
 from replication.analysis.shared_sides import fold_shared_sides
-from replication.report.labels.verdicts import conclusion, describe_side_verdict, name_expectations
+from replication.report.labels.verdicts import (
+    describe_side_verdict,
+    name_expectations,
+    state_verdict,
+)
 from replication.report.outputs import markdown
 from tests.support import reports
 from tests.support.own_scenarios import simulate_text, summary_text
@@ -39,7 +43,7 @@ def test_an_unmet_expectation_names_only_the_variants_that_missed_it(
     runs: list[RunFindings],
 ) -> None:
     folded = fold_shared_sides(runs)
-    assert conclusion(folded).endswith("because of Raft and Dynamo (two).")
+    assert " ".join(state_verdict(folded)) == "Failed: Raft and Dynamo (two) missed 1 expectation."
     subjects = [
         (verdict, text[2:].partition(":")[0]) for verdict, text in name_expectations(folded)
     ]

@@ -18,7 +18,7 @@ from replication.plan.metrics import METRICS
 from replication.protocol import Family
 from replication.report import outputs
 from replication.report.labels import variants
-from replication.report.labels.verdicts import conclusion
+from replication.report.labels.verdicts import state_verdict
 from replication.report.pages import summary
 from replication.report.pages.spreadsheet import as_csv
 from replication.report.storage.run_directory import create, write_reports
@@ -146,11 +146,11 @@ def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:
     runs = [replace(sample(), name=f"demo:{name}", expectations=[]) for name in ("one", "two")]
     for run in runs:
         run.verdict = Verdict.VALID
-    assert conclusion(runs) == ""
+    assert " ".join(state_verdict(runs)) == "Passed: no guarantee was violated."
     runs[1].verdict = runs[1].sides["leaderless"].verdict = Verdict.UNKNOWN
     for finding in runs[1].sides["leaderless"].findings.values():
         finding.promised = False
-    headline = conclusion(runs)
+    headline = " ".join(state_verdict(runs))
     assert headline.startswith("Inconclusive: ")
     assert "Dynamo-style (two) makes no guarantees that can be checked" in headline
 

@@ -6,10 +6,10 @@ import pytest
 
 from replication.checker.findings import Verdict
 from replication.report.labels.verdicts import (
-    conclusion,
     describe_kept_guarantees,
     describe_side_verdict,
     describe_verdict,
+    state_verdict,
 )
 from replication.report.outputs import markdown
 from tests.support import findings_sample as sample
@@ -105,4 +105,6 @@ def test_without_guarantees_the_verdict_says_what_any_seed_showed():
     lossy.sides["leader"].conflicts.lost_count = 154
     assert describe_verdict(lucky).startswith("The run counted no lost or stale data with Raft")
     assert describe_verdict(lossy).startswith("The run showed lost writes, which Raft permits.")
-    assert "The runs showed lost writes, which Raft permits." in conclusion([lucky, lossy])
+    assert "The runs showed lost writes, which Raft permits." in " ".join(
+        state_verdict([lucky, lossy])
+    )

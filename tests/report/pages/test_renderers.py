@@ -109,7 +109,7 @@ def test_the_terminal_shows_guarantees_verdicts_witness_and_next_steps() -> None
         "Availability and latency",
         "n1 acknowledged c1:401",
         "and 37 more violations",
-        "expectations met).",
+        "\nResult\n",
         "\nReproduce: uv run replication compare split-writers --seed 7\n",
     ]
     positions = [text.index(phrase) for phrase in order]

@@ -13,7 +13,7 @@ from replication.experiments.batch import sweeps
 from replication.plan.files import read_toml
 from replication.plan.load import list_scenarios
 from replication.protocol import Family
-from replication.report.labels.verdicts import conclusion
+from replication.report.labels.verdicts import state_verdict
 from tests.support.shortcuts import simulate_each
 
 BOTH = tuple(Family)
@@ -59,7 +59,7 @@ def main(seeds, names):
         failures = [run for run in runs if run.verdict is not Verdict.VALID]
         print(f"{name}: {len(runs) - len(failures)} of {len(runs)} runs valid", flush=True)
         for run in failures:
-            print(f"  {run.again}: {conclusion([run])}", flush=True)
+            print(f"  {run.again}: {' '.join(state_verdict([run]))}", flush=True)
         failed += len(failures)
     return int(failed > 0)
 

@@ -187,9 +187,9 @@ def handoffs():
 def test_a_summary_of_variants_opens_with_the_one_that_shows_the_mechanism(handoffs):
     text = summary_of(*(findings for _, _, findings in handoffs))
     assert printed_events(text) == printed_events(summary_of(handoffs[2][2]))
-    assert text.splitlines()[1].startswith("In Dynamo (hints), n2 kept the write as a hint for n1")
-    before_setup = " ".join(text.partition("\nCluster")[0].split())
-    assert before_setup.endswith(
+    answer, _, explanation, *_ = (" ".join(part.split()) for part in text.split("\n\n"))
+    assert "met. In Dynamo (hints), n2 kept the write as a hint for n1" in answer
+    assert explanation.endswith(
         "With Dynamo (no-hints), n1 never got a write that it had missed; "
         "with Dynamo (strict-hints), the replica n4 kept the hint itself and delivered it."
     )

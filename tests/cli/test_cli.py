@@ -245,7 +245,7 @@ def test_report_prints_a_stored_run_again_with_its_exit_code(tmp_path: Path) -> 
     write_reports(folder, findings)
     code, out, _ = invoke("report", "leader-crash", "--out", str(tmp_path / "runs"))
     assert code == ExitCode.MET
-    assert "Passed (" in out
+    assert "Passed: " in out
     code, out, _ = invoke("report", "--format", "json", "--out", str(tmp_path / "runs"))
     assert json.loads(out)["verdict"] == findings.verdict
     code, out, _ = invoke("runs", "--format", "json", "--out", str(tmp_path / "runs"))

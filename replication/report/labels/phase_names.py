@@ -85,6 +85,7 @@ def short_headings(
         if phase.has_fault:
             name = name_faults(sorted({n for first in phase.faults for n in _all(runs, first)}))
             new = [first for first in phase.faults if first not in described]
+            name = name if new else f"Only {lower_first(name)}"
         described.update(new)
         yield lower_first(_heading(runs, phase, name, new))
 

@@ -7,6 +7,7 @@ shown only if it applies to all of them.
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import permutations
 from operator import attrgetter
 
 from replication.analysis.findings import ExpectationResult
@@ -39,6 +40,7 @@ from replication.wording.phrases import join_names, upper_first
 _PHASES_MAX = 8  # with more, as in a storm of faults, the table has only the total
 # A group gets a row if this many of its requests were affected, and this much more of them.
 _AFFECTED_MIN, _WORSE_FRACTION = 10, 0.25
+_WORSE_FACTOR = 3  # by which the reads or the writes must fail more often to get a row
 # Regions get rows if one's latency exceeds another's by this factor, and by this many milliseconds.
 _SLOWER_FACTOR, _SLOWER_MS = 1.25, 10
 _Results = list[list[ExpectationResult]]  # of each column
@@ -179,10 +181,25 @@ def _outcome_rows(
             requests = _together(group)
             label = upper_first(requests.labels[field])
             if field == "failed" and len(groups) == len(group) < len(totals):
-                label += ", but no read" if requests.kind == "writes" else ", but no write"
+                label += " (no read failed)" if requests.kind == "writes" else " (no write failed)"
+            if field == "failed" and len(group) > 1:
+                yield from _worse_kind(group)
             yield replace(next(requests.count_rows(label, attrgetter(field))), indent=0)
             if with_phases and field == by_phase:
                 yield from _phase_rows(compared, [each.kind for each in group], field)
+
+
+def _worse_kind(both: Sequence[RequestRows]) -> Iterator[FigureRow]:
+    """Yield the failed reads or writes, if they are far more common than the other kind."""
+    rows = [_count_row(upper_first(each.labels["failed"]), [each], "failed") for each in both]
+    for row, other in permutations(rows):
+        for ours, theirs in zip(row.values, other.values, strict=True):
+            if not (isinstance(ours, Fraction) and isinstance(theirs, Fraction)):
+                continue
+            is_worse = ours.count * theirs.total > _WORSE_FACTOR * theirs.count * ours.total
+            if is_worse and ours.count >= _AFFECTED_MIN:
+                yield row
+                return
 
 
 def _is_mainly_slow(totals: Sequence[RequestRows]) -> bool:

@@ -294,8 +294,7 @@ def test_lab_10_compares_the_solutions_that_are_saved_in_the_browser(site: LabSi
     assert site.page.inner_text(".error") == ""
     assert "no log.py" in site.page.inner_text("#message")
     report = site.page.frame_locator(".reading iframe").locator("body").inner_text()
-    assert "Raft and Quorum, simulated" in report
-    assert "5 nodes" in report
+    assert "Raft and Quorum on 5 nodes, simulated" in report
     assert "Node crashes: longest write outage" in report
 
 

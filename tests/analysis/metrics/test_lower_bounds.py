@@ -70,7 +70,7 @@ def test_the_suggested_duration_decides_the_expectation(short, long):
 def test_every_format_marks_the_bound(short):
     folder = Path(short.folder)
     assert "at least 1.00 s (not recovered)" in short.answer
-    assert "outage ≥1.00 s" in summary_text(short)
+    assert "≥1.00 s (" in summary_text(short)
     for name in "report.html", "report.md", "failover.html", "failover.md", "junit.xml":
         text = " ".join((folder / name).read_text(encoding="utf-8").split())
         assert "≥1.00 s" in text, name

@@ -146,7 +146,7 @@ def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:
     runs = [replace(sample(), name=f"demo:{name}", expectations=[]) for name in ("one", "two")]
     for run in runs:
         run.verdict = Verdict.VALID
-    assert " ".join(state_verdict(runs)) == "Passed: no guarantee was violated."
+    assert " ".join(state_verdict(runs)) == "No guarantee was violated, and no limit was set."
     runs[1].verdict = runs[1].sides["leaderless"].verdict = Verdict.UNKNOWN
     for finding in runs[1].sides["leaderless"].findings.values():
         finding.promised = False

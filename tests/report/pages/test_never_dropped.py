@@ -99,6 +99,8 @@ def uncounted_failures(table, failed):
     for label, cell in table.rows:
         if not indent_of(label):
             is_failure = bool(re.match(r"(Requests|Writes|Reads) failed", label.text))
+        if label.text.startswith("Requests failed"):
+            counts[0] = []  # a row of only the reads or the writes may precede it
         if is_failure and (match := re.match(r"([\d,]+) of ", plain_text(cell))):
             counts[indent_of(label)].append(int(match[1].replace(",", "")))
     if sum(counts[0]) != failed or (counts[1] and sum(counts[1]) != failed):

@@ -20,7 +20,7 @@ REGIONS["round_trips"] = {"a": {"b": "30ms", "c": "30ms"}, "b": {"c": "30ms"}}
 IN_A = {"raft": {"priority": "a"}}
 
 
-def run_fault(fault, side="leader", **tables):
+def run_fault(fault, side="leader", /, **tables):
     tables = {
         "run": {"side": side, "duration": "3500ms", "warmup": "200ms", "settle": "1s"},
         "cluster": {"nodes": 3},
@@ -62,7 +62,21 @@ def test_the_rows_count_only_the_writes_if_no_read_failed():
     dynamo = {"dynamo": {"w": 3, "r": 1}}
     run = run_fault({"kind": "stop", "target": "n3"}, "leaderless", leaderless=dynamo)
     writes = run.sides["leaderless"].requests.writes.outcomes
-    assert rows(run)["Writes failed, but no read"] == f"{writes.failed} of {writes.count}"
+    assert rows(run)["Writes failed (no read failed)"] == f"{writes.failed} of {writes.count}"
+
+
+def test_the_kind_of_request_that_failed_far_more_often_has_a_row():
+    dynamo = {"dynamo": {"w": 1, "r": 2, "versions": "lww"}}
+    faults = [
+        {"kind": "partition", "target": "n1", "at": "400ms"},
+        {"kind": "pause", "target": "n1", "at": "3200ms"},
+    ]
+    run = run_fault({}, "leaderless", leaderless=dynamo, fault=faults)
+    requests = run.sides["leaderless"].requests
+    reads, writes = requests.reads.outcomes, requests.writes.outcomes
+    assert reads.failed > 3 * writes.failed > 0
+    assert rows(run)["Reads failed"] == f"{reads.failed} of {reads.count}"
+    assert rows(run)["Requests failed"].startswith(f"{reads.failed + writes.failed} of ")
 
 
 def test_the_row_of_a_fault_that_failed_nothing_counts_its_slow_requests():

@@ -110,8 +110,9 @@ class FailoverPage(LimitPage):
             yield f"The requests that one failover failed were up to {join_names(failed, None)}."
         if not all(each.is_judged for a in judged for cell in a.cells for each in cell.outcomes):
             yield "For isolated clients, only lost or stale data counts."
-        if any(answer.column.has_health_checks for answer in judged):
-            yield "A driver without health checks is not tested."
+        if careful := [each.column.title for each in judged if each.column.has_health_checks]:
+            which = f" with {join_names(careful, None)}" if len(careful) < len(judged) else ""
+            yield f"A driver without health checks is not tested{which}."
 
     def answer(self) -> Iterator[Block]:
         for answer in self.answers:

@@ -18,6 +18,7 @@ from replication.plan.guarantees import effective_quorums
 from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.resolution.model_settings import subtable
 from replication.plan.units import duration_text
+from replication.plan.validation.timeouts import ELECTION_ROUND_TRIPS
 from replication.protocol import Family
 
 _RETRIES = 10
@@ -106,6 +107,10 @@ def _leader_place(setup: Setup) -> Iterator[Change]:
 
 
 def _shorter_timeouts(setup: Setup) -> Iterator[Change]:
+    """Yield half of the timeouts, unless validation would warn that they are too short."""
+    election, trip_ns = setup.promises.election, setup.plan.longest_round_trip_ns
+    if election and election.timeout_min_ns // 2 < ELECTION_ROUND_TRIPS * trip_ns:
+        return
     settings, overrides = setup.plan.backends[setup.family].settings, []
     for name in _TIMERS:
         if duration_ns := getattr(settings, f"{name}_ns", None):

@@ -72,13 +72,22 @@ def find_help(
 
 
 def _misses_by_fault(answer: Answer) -> dict[Fault, list[Limit]]:
-    """Return each missed limit under the row without a fault if it missed there, or its worst."""
+    """Return each missed limit under the row without a fault if it missed there, or its worst.
+
+    Few changes help against a slow network, so that row does not hide the worst of the others.
+    """
     misses: dict[Fault, list[Limit]] = {}
     for limit, result in answer.results.items():
         rows = [(row, each) for row, each in answer.row_evidence(limit).items() if _is_miss(each)]
         rows.sort(key=lambda each: (each[1].is_without_fault, severity(each[1].judgement)))
-        if rows or result.verdict is Verdict.VIOLATED:
-            misses.setdefault(rows[-1][0].fault if rows else _NO_FAULT, []).append(limit)
+        faults = [row.fault for row, _ in rows]
+        if not faults and result.verdict is Verdict.VIOLATED:
+            faults = [_NO_FAULT]
+        others = [
+            each for each in faults if each.effect is not Effect.SLOW and not limit.is_on_data
+        ]
+        for fault in dict.fromkeys([*others[-1:], *faults[-1:]]):
+            misses.setdefault(fault, []).append(limit)
     return misses
 
 

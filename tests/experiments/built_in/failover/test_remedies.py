@@ -11,9 +11,10 @@ from click.testing import CliRunner
 from replication.cli import main
 from replication.cli import setup_report as command_line
 from replication.experiments.built_in.failover.page import FailoverPage
+from replication.experiments.built_in.failover.remedies import usual_changes
 from replication.experiments.built_in.shared import execute, storage
 from replication.experiments.built_in.shared.limits import describe_limit
-from tests.support.harness.failover_page import limit
+from tests.support.harness.failover_page import limit, plan
 
 pytestmark = pytest.mark.long
 LATEST = Path("runs/latest")
@@ -134,6 +135,22 @@ def test_no_remedy_gives_up_a_limit_that_was_met_and_the_closest_says_so():
     [[closest]] = (each.remedies for each in page.help)
     assert (closest.is_sufficient, closest.action != local.action) == (False, True)
     assert "came closest" in " ".join(printed.stdout.split())
+
+
+def test_no_election_timeout_is_offered_that_is_too_short_for_the_round_trips(tmp_path):
+    text = f"{LEADER}{REGIONS}{LOAD}{limit('write-outage', below='100ms')}"
+    setup = plan(tmp_path, text)[2][0].setup
+    assert [*usual_changes(setup, setup.limits)] == []
+
+
+@pytest.mark.extended
+def test_a_slow_network_does_not_hide_the_remedy_for_another_fault():
+    regions = 'cluster = { nodes = 3, regions = ["Frankfurt", "Dublin", "London"] }\n'
+    text = f"{LEADER}{regions}{LOAD}mix.get = 1.0{limit('read-p90', below='50ms')}"
+    _, page = report(text, "--fault", "node-crash,slow-network")
+    crash, slow = page.help
+    assert ("crashes" in crash.circumstance, "slow" in slow.circumstance) == (True, True)
+    assert crash.remedies[0].is_sufficient
 
 
 def test_a_miss_names_the_region_that_it_hits(monkeypatch):

@@ -20,7 +20,7 @@ WITH_OUTPUT = [page for page in all_pages() if OUTPUT.search(page.read_text(enco
 
 
 @pytest.mark.long
-@pytest.mark.core_cases("docs/guide/getting-started.md", "docs/guide/which-design.md")
+@pytest.mark.core_cases("docs/guide/getting-started.md")
 @pytest.mark.parametrize("page", WITH_OUTPUT, ids=page_id)
 def test_simulated_outputs_are_current(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
@@ -51,11 +51,11 @@ def test_a_published_report_has_the_current_rows_of_its_suite(name: str) -> None
     assert all(row in printed for row in rows), advice
 
 
-def test_the_design_note_quotes_only_figures_that_its_reports_print() -> None:
-    text = (DOCS / "guide/which-design.md").read_text(encoding="utf-8")
-    note = [line for line in text.splitlines() if line.startswith(">")]
-    printed = " ".join(match[0] for match in OUTPUT.finditer(text))
-    figures = re.findall(r"\b\d[\d.]* (?:m?s\b|of \d+)", " ".join(note))
-    assert len(note) == 10
-    assert figures
-    assert [figure for figure in figures if f" {figure}" not in printed] == []
+def test_each_design_note_quotes_only_figures_that_its_reports_print() -> None:
+    examples = (DOCS / "guide/which-design.md").read_text(encoding="utf-8").split("\n## ")[1:3]
+    for text in examples:
+        note = [line for line in text.splitlines() if line.startswith("> - ")]
+        printed = " ".join(match[0] for match in OUTPUT.finditer(text))
+        figures = re.findall(r"\b\d[\d.]* (?:m?s\b|of \d+)", " ".join(note))
+        assert figures
+        assert [figure for figure in figures if f" {figure}" not in printed] == []

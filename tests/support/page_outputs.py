@@ -2,7 +2,8 @@
 
 ``<!-- output: COMMAND -->`` begins the command and its output, and ``<!-- end -->`` ends them.
 With ``<!-- output 2: COMMAND -->``, the page has only the first two paragraphs of the output. The
-command runs in a folder with each file that the page tells its reader to save.
+command runs in a folder with each file that the page tells its reader to save, and with the lines
+that the page has added to it until then.
 """
 
 import os
@@ -17,6 +18,9 @@ from tests.support.paths import ROOT
 
 OUTPUT = re.compile(r"(<!-- output ?(\d*): (replication .*?) -->\n).*?(<!-- end -->)", re.DOTALL)
 SAVED_FILE = re.compile(r" as `([\w-]+\.toml)`:\n\n```toml\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+ADDED_LINES = re.compile(
+    r" top of `([\w-]+\.toml)`:\n\n```toml\n(.*?)^```$", re.DOTALL | re.MULTILINE
+)
 RUN_DATE = re.compile(r"(with replication \S+ on) \d+ [A-Z][a-z]+ \d{4}")
 MISSED_LIMIT = re.compile(r"\bMISSED:")
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT), "COLUMNS": "80"}
@@ -40,10 +44,11 @@ def execute(command: str, files: dict[str, str]) -> str:
 
 
 def with_current_outputs(text: str) -> str:
-    files = dict(SAVED_FILE.findall(text))
-
     def part(match: re.Match[str]) -> str:
         begin, count, command, end = match.groups()
+        files = dict(SAVED_FILE.findall(text))
+        for name, lines in ADDED_LINES.findall(text[: match.start()]):
+            files[name] = lines + files[name]
         paragraphs = RUN_DATE.sub(r"\1 DATE", execute(command, files)).split("\n\n")
         output = "\n\n".join(paragraphs[: int(count)] if count else paragraphs)
         return f"{begin}```\n{command}\n```\n\n```text\n{output}\n```\n{end}"

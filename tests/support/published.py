@@ -48,7 +48,6 @@ from tests.support.published_choices import (
     EXECUTIONS_MIN,
     choice_references,
     choices_table,
-    ranges_table,
 )
 from tests.support.published_claims import claims_table
 from tests.support.published_failover import write_failover_picture
@@ -239,10 +238,7 @@ def render_pages(stored):
     executions = stored["executions"]
     check_quick(executions["quick"])
     check_statements("capacity", executions["capacity"])
-    which_design = {
-        "choices": choices_table(stored["values"]),
-        "ranges": ranges_table(stored["values"]),
-    }
+    choices = choices_table(stored["values"])
     claims = claims_table(stored["simulated_verdicts"], stored["verdicts"])
     readme = {
         "quick": quick_table(executions["quick"], with_range=False),
@@ -264,8 +260,7 @@ def render_pages(stored):
     pages = {
         README: readme,
         GUIDE / "getting-started.md": {"quick": ["```text", *stored["quick"], "```"]},
-        GUIDE / "which-design.md": which_design,
-        GUIDE / "textbook-claims.md": {"claims": claims},
+        GUIDE / "textbook-claims.md": {"claims": claims, "choices": choices},
         GUIDE / "throughput.md": throughput,
         ROOT / "docs/reference/method.md": method,
         ROOT / "docs/reference/benchmarks.md": {**stored["benchmarks"]},

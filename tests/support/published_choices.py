@@ -1,6 +1,6 @@
 """The guide's table of when to choose which design, from the stored executions of the comparison.
 
-A second table has the ranges in which one more execution is expected to fall. Each line has
+It has the ranges in which one more execution is expected to fall. Each line also has
 conditions on the results, in the syntax of a suite, and is not published unless every stored
 execution meets them. ``tests/experiments/suite/test_choice_conditions.py`` simulates each line with
 and without the conditions that it states to the reader.
@@ -331,14 +331,7 @@ def choices_table(values: Values) -> list[str]:
                 problem = f'the results do not support "{choice.need}: {choice.design}"'
                 raise SystemExit(f"{problem}, which needs {text}; change the line in {__file__}")
         provided = "<br>".join(f"• {condition}" for condition in choice.provided)
-        rows.append([choice.need, choice.design, provided, choice.why])
-    return [*table(("if you need", "choose", "provided that", "why"), rows)]
-
-
-def ranges_table(values: Values) -> list[str]:
-    """Return the lines of the table with each choice's expected ranges and its command."""
-    rows = []
-    for choice in CHOICES:
         (_, raft), (_, dynamo) = _figures(choice, values)
-        rows.append([choice.need, choice.label, raft, dynamo, f"`{choice.command}`"])
-    return [*table(("for this need", "the metric", "leader-based", "leaderless", "command"), rows)]
+        check = f"{choice.label}: {raft} with a leader, {dynamo} without<br>`{choice.command}`"
+        rows.append([choice.need, f"**{choice.design}.** {choice.why}", provided, check])
+    return [*table(("if you need", "choose", "provided that", "check it"), rows)]

@@ -173,7 +173,8 @@ def _writing(method: Method) -> Callable[[Setup], Iterator[Change]]:
         if overrides and method is Method.COMPARE_AND_SET and not setup.plan.conflict_retries:
             overrides.append(f"workload.conflict_retries={_RETRIES}")
         if overrides:
-            yield Change(method.action, [*reads_first, *overrides])
+            caveat = "Clients must then read a key before they write it." if reads_first else ""
+            yield Change(method.action, [*reads_first, *overrides], caveat)
 
     return change
 

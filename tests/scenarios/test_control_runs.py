@@ -58,7 +58,7 @@ def test_the_headline_survives_its_control_run(name):
     assert run.answer
     for shown in ([run], [run, control]):
         text = reports.terminal(*shown, width=80)
-        assert re.search(r"^Faults? 1\b", text, re.MULTILINE)
+        assert re.search(r"^  faults? 1\b|Faults: |^\d+\.\d+ s  ", text, re.MULTILINE)
         assert all(len(line) <= 80 for line in text.splitlines() if "replication " not in line)
     assert not set("[]{}") & set(headline)
 

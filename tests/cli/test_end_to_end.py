@@ -112,7 +112,7 @@ def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> 
     # Slow cores run the clusters one after the other, which takes long enough to be announced.
     announcement = r"(This takes about \d+ s\.\n)?"
     assert re.fullmatch(announcement, done.stderr), "progress is only for terminals"
-    for part in ("leader crashes (n", "The leader of Raft was n", "write outage", "/failover.html"):
+    for part in ("leader crashes (n", "write outage", "/report.html"):
         assert part in done.stdout
     record = findings(tmp_path)
     leader, leaderless = record["sides"]["leader"], record["sides"]["leaderless"]
@@ -128,7 +128,8 @@ def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> 
         assert 0 < steps["detected"] <= steps["elected"] <= steps["first acknowledged write"]
 
     folder = (tmp_path / "runs/latest").resolve()
-    for name in ("plan.json", "report.html", "report.md", "junit.xml", "../results.db"):
+    assert 'href="failover.html"' in (folder / "report.html").read_text(encoding="utf-8")
+    for name in ("plan.json", "failover.html", "report.md", "junit.xml", "../results.db"):
         assert (folder / name).stat().st_size > 0, name
     for side_name in ("leader", "leaderless"):
         for name in ("history.jsonl", "events.jsonl", "n1/node.log"):

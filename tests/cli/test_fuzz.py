@@ -214,6 +214,6 @@ def test_simulate_repeats_a_scenario_that_has_swarm_limits(scenario: str) -> Non
     slower = ("--set", "workload.arrival.think=10ms")
     code, out, err = invoke("simulate", scenario, "--seeds", "1-3", "--workers", "1", *slower)
     assert (code, err) == (ExitCode.MET, "")
-    assert re.search(r"write throughput \(mean of seeds\) +[\d.]+/s +[\d.]+/s\n", out), out
-    assert re.search(r"median write \(median of seeds\) +[\d.]+ ms +[\d.]+ ms\n", out), out
+    assert re.search(r"Throughput \(median of seeds\) +[\d.]+/s +[\d.]+/s\n", out), out
+    assert re.search(r"Write latency, median \(median of seeds\) +[\d.]+ ms +[\d.]+ ms\n", out), out
     assert len(list(Path("runs").glob("*-small-[123]"))) == 3

@@ -249,8 +249,8 @@ def test_answers_copied_from_the_output_are_accepted(
         "dynamo-acknowledged": r"Acknowledged writes, including the warm-up \d+ (\d+)",
         "raft-lost": r"Lost writes (\d+)",
         "dynamo-lost": r"Lost writes \d+ (\d+)",
-        "raft-order": r"Linearizability violations, including the warm-up (\d+)",
-        "dynamo-order": r"Linearizability violations, including the warm-up \d+ (\d+)",
+        "raft-order": r"Linearizability violations (\d+)",
+        "dynamo-order": r"Linearizability violations \d+ (\d+)",
     }.items():
         match = re.search(pattern, output)
         assert match, output

@@ -282,7 +282,7 @@ def test_anomalies_need_no_crash_and_some_remain_if_clients_read_first(student):
 @exercise(
     [2],
     'The isolated leader still believes .* find the "(.*)" under the second fault',
-    r"replication simulate crash.toml .*",
+    r"replication simulate crash.toml .* --full",
     "The old leader serves their reads, although the majority has elected a new one",
 )
 def test_isolated_leader_answers_its_clients(student):

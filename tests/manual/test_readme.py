@@ -55,7 +55,7 @@ def test_the_limits_are_checked_on_real_processes() -> None:
     result = run(command("compare failover mine.toml"))
     # On a busy machine, the page is simulated, and a slow leader misses the limit there too.
     assert result.exit_code == 1, result.output
-    assert "Raft misses the limit on write p99" in " ".join(result.stdout.split())
+    assert re.search(r"^Write p99 below +MISSED", result.stdout, re.MULTILINE), result.stdout
     assert Path("runs/latest/report.html").is_file()
 
 

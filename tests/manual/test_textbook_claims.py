@@ -25,7 +25,7 @@ from tests.support.page_commands import inline_commands
 from tests.support.pages import DOCS
 from tests.support.published_claims import LOAD, MINOR_CLAIMS, describe_verdict
 
-PAGE = (DOCS / "guide/textbook-claims.md").read_text(encoding="utf-8")
+PAGE, _ = (DOCS / "guide/textbook-claims.md").read_text("utf-8").split("## When to choose which")
 ROWS = re.findall(r"^\| (.+?) \| (\*\*.+?) \| (.*?) \|$", PAGE, re.MULTILINE)
 COMMANDS = {claim: command for claim, _, cell in ROWS for command in inline_commands(cell)}
 SECTIONS = {claim: command[-1] for claim, command in COMMANDS.items() if "--section" in command}

@@ -71,12 +71,12 @@ def test_every_report_shows_the_configuration_and_older_findings_render_without(
     tmp_path: Path,
 ) -> None:
     terminal = simulate(tmp_path)
-    _answer, opening, *_ = terminal.split("\n\n")
+    *_, last_paragraph = terminal.split("\n\n")
     assert all(
-        text in " ".join(opening.split())
+        text in " ".join(last_paragraph.split())
         for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings")
     )
-    assert max(map(len, opening.splitlines())) <= 80
+    assert max(map(len, last_paragraph.partition("Report:")[0].splitlines())) <= 80
     stored = next(tmp_path.glob("*/findings.json"))
     assert DYNAMO in stored.with_name("report.html").read_text()
     record = json.loads(stored.read_text())

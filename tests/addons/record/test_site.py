@@ -71,7 +71,7 @@ def test_site_has_no_dead_links_or_anchors_and_no_external_resources(
         assert article.count("%") == page.read_text(encoding="utf-8").count("%"), page.name
     assert "It is never down." in (site / "reports/mine/report.html").read_text(encoding="utf-8")
     published = {path.name for path in (site / "reports").rglob("*") if path.is_file()}
-    assert published == {"report.html"}
+    assert published == {"report.html", "failover.html", "conflicts.html"}
     for path in site.rglob("*.html"):
         text = path.read_text(encoding="utf-8")
         assert str(tmp_path) not in text, path

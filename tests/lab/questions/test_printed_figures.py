@@ -72,7 +72,7 @@ def test_a_student_sees_the_public_metrics_that_the_scenario_does_not_name(cours
         _, output = run("simulate", "mine/t.toml", "--side", "leader", "--brief")
     rows = (
         r"Writes acknowledged during the fault 100 % Longest read outage none "
-        r"Read latency, 99th percentile \S+ ms Durability violations 0 Raft met"
+        r"Read latency, 99th percentile \S+ ms Durability violations 0 Requests failed"
     )
     assert re.search(rows, output), output
 

@@ -601,10 +601,9 @@ class _Checker:
 
     @sentence(
         r"(?:NODES compare their Merkle trees of key range \d+\. The hash of the root|Level (\d): "
-        r"(?:the hash of a (?:child|leaf)|NODE skips (\d+) \w+ with (\d+) keys?, for which both "
-        r"replicas have the same hash\. The hash of another (?:subtree|leaf))) "
-        r"differs \((\w+) on NODE, (\w+) on NODE\), so NODE sends "
-        r"the hash(?:es of the (\d+) children| of each key in it)\."
+        r"(?:the hash of a (?:child|leaf)|NODE skips (\d+) \w+ \((\d+) keys?\) with equal "
+        r"hashes\. Another hash)) differs \((\w+) on NODE, (\w+) on NODE\), so NODE sends "
+        r"(?:its (\d+) child hashes|the hashes of its keys)\."
     )
     def hashes(self, pair, level, skipper, subtrees, keys, *comparison):
         one_hash, one, other_hash, other, node, count = comparison

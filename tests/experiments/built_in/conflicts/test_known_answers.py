@@ -88,7 +88,8 @@ def test_a_run_that_a_model_refuses_is_not_counted_as_zero(tmp_path):
     page = ConflictPage(report)
     assert lines(page, "Overwrite", Load.PARTITION) == ["not available"]
     refusal = result(page, "Overwrite").cells[Load.PARTITION].case.refusal
-    assert any(refusal in plain_text(getattr(block, "line", "")) for block in page.results())
+    blocks = page.results(is_short=True)
+    assert any(refusal in plain_text(getattr(block, "line", "")) for block in blocks)
 
 
 @pytest.mark.parametrize(
@@ -109,7 +110,7 @@ def test_a_cell_has_the_wrong_data_that_is_no_loss(tmp_path, workload, metric):
 def test_the_example_is_a_loss_of_the_own_way_and_never_looks_like_a_stale_read(tmp_path):
     page = simulate(tmp_path, LEADER + "cluster.zones = 3" + UPDATES, ["hot"])
     example = result(page, "Overwrite").cells[Load.HOT_KEYS].writes.example
-    *_, summary, table = page.results()
+    *_, summary, table = page.results(is_short=False)
     assert isinstance(table, Table)
     assert example.outcome in summary.line
     steps = [event.description for event in example.events]

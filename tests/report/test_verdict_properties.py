@@ -108,6 +108,7 @@ def contradictions(scenario):
 
 
 @pytest.mark.long
+@pytest.mark.core_cases(*map(str, SEEDS[:24]))
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_verdict_agrees_with_the_guarantees_and_the_counts(seed):
     scenario = draw_scenario(seed)

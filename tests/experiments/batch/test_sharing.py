@@ -72,6 +72,7 @@ def simulate(source: str, *, control: bool = False):
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("0", "1", "2")
 @pytest.mark.parametrize("seed", range(8))
 def test_sharing_changes_no_verdict_row_or_expectation(seed):
     rng, variants = Random(seed), {}

@@ -8,6 +8,7 @@ within the range that the oracle derives from the requests and from the stores o
 import os
 import re
 from dataclasses import dataclass, field
+from itertools import cycle
 from math import inf
 from statistics import fmean, median_high
 
@@ -394,10 +395,14 @@ COMPOSITE_SETUPS = {
         "workload": TRANSFERS | {"kind": "orders", "keys": {"count": 6}},
     },
 }
+SIDES = ["leaderless", "leader"]
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("side", ["leader", "leaderless"])
+@pytest.mark.core_cases(
+    *(f"{setup}-{side}" for setup, side in zip(SETUPS | COMPOSITE_SETUPS, cycle(SIDES)))
+)
+@pytest.mark.parametrize("side", SIDES)
 @pytest.mark.parametrize("setup", SETUPS | COMPOSITE_SETUPS)
 def test_the_table_of_several_seeds_equals_a_recount(setup, side):
     tables = {

@@ -30,7 +30,12 @@ def assert_in_force(pair, history):
     assert [fault.problem for fault in history.faults if not fault.effective] == []
 
 
-@pytest.mark.quick_cases("pause pause nested", "pause kill nested", "kill kill overlapping")
+QUICK_PAIRS = ("pause pause nested", "pause kill nested", "kill kill overlapping")
+
+
+# The stride is a prime, so the sample has each fault in both positions.
+@pytest.mark.core_cases(*QUICK_PAIRS, *pairs()[::7])
+@pytest.mark.quick_cases(*QUICK_PAIRS)
 @pytest.mark.parametrize("pair", pairs())
 def test_both_faults_are_in_force_in_a_simulation(pair):
     assert_in_force(pair, simulate_pair(pair))

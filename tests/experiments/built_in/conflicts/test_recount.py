@@ -177,7 +177,7 @@ def draw_setup(rng):
     return "\n".join([rng.choice(places), rng.choice(systems), load, rng.choice(workloads)])
 
 
-@pytest.mark.core_cases("1", "2", "3")
+@pytest.mark.core_cases("1")
 @pytest.mark.parametrize("seed", range(1, 25))
 def test_the_page_of_a_drawn_setup_is_consistent(seed, tmp_path):
     page = simulate(tmp_path, draw_setup(Random(seed)), seed=seed)

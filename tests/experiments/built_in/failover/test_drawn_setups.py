@@ -56,7 +56,7 @@ def words(text):
 
 
 @pytest.mark.parametrize(
-    "seed", [pytest.param(n, marks=[pytest.mark.extended] * (n > 6)) for n in range(1, 41)]
+    "seed", [pytest.param(n, marks=[pytest.mark.extended] * (n > 2)) for n in range(1, 41)]
 )
 def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
     rng = Random(seed)

@@ -71,7 +71,7 @@ def met_metrics(folder, side, text):
 
 @pytest.mark.parametrize(
     "seed",
-    [pytest.param(FIRST_SEED + n, marks=[pytest.mark.extended] * (n > 3)) for n in range(40)],
+    [pytest.param(FIRST_SEED + n, marks=[pytest.mark.extended] * (n > 1)) for n in range(40)],
 )
 def test_no_single_fault_breaks_a_limit_on_data_that_is_met(tmp_path, seed):
     rng, metrics = Random(seed), []

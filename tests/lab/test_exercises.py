@@ -424,7 +424,7 @@ def test_messages_grow_with_the_cluster_and_only_their_limit_fails(student):
     for command in student.commands:
         student.run(command, exit_codes=[ExitCode.MET, ExitCode.VIOLATED])
         assert all("messages" in line for line in re.findall("✘.*", student.output))
-        assert re.search(r"Stale reads +\d", student.output)
+        assert re.search(r"Stale reads, expected below \d+ +\d", student.output)
         messages += student.figures("leaderless", "messages").values()
     assert 1.5 < messages[1] / messages[0] < 2.5
 

@@ -69,7 +69,9 @@ def summarize_execution(suite_name: str, results: Results) -> Summary:
             total = figure.denominator(with_noun=False) if text.isdigit() else ""
             figures[name] = [float(value), text, total]
     sides = [run.side for series in results.series.values() for run in series.runs]
-    limits = [note.text for note in capacity_notes({"": sides})]
+    # A search without a result is counted next to the figure, and its advice is not a result.
+    decided = [side for side in sides if side.capacity and side.capacity.rate_per_s]
+    limits = [note.text for note in capacity_notes({"": decided})]
     return {"command": results.command, "figures": figures, "limits": limits}
 
 

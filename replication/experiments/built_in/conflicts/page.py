@@ -22,6 +22,7 @@ from replication.experiments.built_in.shared import exports
 from replication.experiments.built_in.shared.exports import PageFigure
 from replication.experiments.built_in.shared.limit_page import LimitPage, table_of_rows
 from replication.experiments.built_in.shared.limit_table import summarize
+from replication.experiments.built_in.shared.limits import name_limit
 from replication.experiments.built_in.shared.records import Case, Clients, Help, Load, Method, Way
 from replication.report.documents.html import template_environment
 from replication.report.documents.model import (
@@ -142,8 +143,8 @@ class ConflictPage(LimitPage):
             for each in result.results.values():
                 if each.verdict is Verdict.UNKNOWN and result.all_runs():
                     where = f"{result.column.title} with {result.phrase}"
-                    reason = each.deciding[0].judgement.reason
-                    yield f"For {where}, a limit is undecided: {reason}."
+                    name, reason = name_limit(each.limit), each.deciding[0].judgement.reason
+                    yield f"For {where}, the limit on {name} is undecided: {reason}."
 
     def _tables(self) -> Iterator[Block]:
         titles = [column.title for column in self.report.columns]

@@ -163,7 +163,11 @@ def _applies(limit: Limit, figures: Figures) -> bool:
 def _judge_in_run(limit: Limit, side: SideFindings) -> Judgement | None:
     """Return the judgement of a limit, also if its figure is absent because no anomaly occurred."""
     subject = data_limits.subject_of(limit)
-    if subject in WRONG_DATA and metric_value(side, subject) == 0:
+    counts = [metric_value(side, subject)] if subject in WRONG_DATA else []
+    if subject == "lost-updates" and counts == [None]:
+        # If the store applies each update, a lost one is a missing item or increment.
+        counts = [metric_value(side, each) for each in ("lost-elements", "lost-increments")]
+    if 0 in counts:
         return limits.judge_limit(limit, side) or Judgement(limit, Verdict.VALID)
     return limits.judge_limit(limit, side)
 

@@ -151,6 +151,13 @@ def test_the_limits_judge_only_the_own_way(tmp_path, monkeypatch, update, code, 
     assert int(parse("runs/latest/junit.xml").getroot().attrib["failures"]) == failures
 
 
+@pytest.mark.parametrize(("side", "kind"), [("leader", "counter"), ("leaderless", "set")])
+def test_updates_in_the_store_meet_a_limit_on_lost_updates(tmp_path, side, kind):
+    text = f'run.side = "{side}"\nworkload = {{ kind = "{kind}", update = "type" }}\n'
+    page = simulate(tmp_path, text + limit("lost-updates", equals=0), ["in-store-hot"])
+    assert result(page, "Update in the store").verdict == "valid"
+
+
 def test_the_partition_tests_a_limit_on_the_outage(tmp_path):
     page = simulate(
         tmp_path, LEADER + UPDATES + limit("write-outage", below="300ms"), ["overwrite-p"]

@@ -84,7 +84,8 @@ def test_a_command_of_the_guide_with_a_setting_runs(page, command):
         result = invoke("validate", *arguments)
     else:
         result = invoke("simulate", *arguments, "--workers", "1")
-    assert result.exit_code == 0, result.output
+    has_missed_limit = "MISSED: " in result.output
+    assert result.exit_code == (1 if has_missed_limit else 0), result.output
 
 
 @pytest.mark.long

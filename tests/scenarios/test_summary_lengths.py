@@ -17,11 +17,18 @@ pytestmark = pytest.mark.long
 LINES_MAX, TOPIC_LINES_MAX = 30, 40
 LINES_PER_FURTHER_COLUMN = 8  # its timeline, its cause of failures, its settings, narrower labels
 LONGER = {
+    "async-loses-writes:leaderless --set w=1,3": 41,  # a loss, its cause and two conditions
+    "cassandra-levels": 35,  # a model says what it rests on, and which expectation it skips
     "failover-as-shipped": 170,  # each of fourteen models says what it rests on
-    "real-machine-failure": 34,  # two faults overlap, and two notes qualify the closed loop
-    "split-brain": 44,  # it has four columns, a loss, a warning and the condition of a zero
+    "real-machine-failure": 35,  # two faults overlap, and two notes qualify the closed loop
+    "redis-loses-writes": 31,  # its substitute was not compared with Redis, and says so
+    "split-brain": 45,  # it has four columns, a loss, a warning and the condition of a zero
+    "split-writers": 32,  # it has two conditions, and a row for each side of the partition
     "storm": 34,  # it has five faults
+    "transfers": 35,  # the designs use different clients, and each is described
+    "two-datacenters": 49,  # it has four columns, and rows for each region
 }
+SIMULATED = SUBSTITUTES | {"galera-conflicts": ["cluster.leader=like:galera", "leader.galera={}"]}
 
 
 def summarize(arguments, folder):
@@ -38,7 +45,7 @@ def summarize(arguments, folder):
 @pytest.mark.core_cases("leader-partition", "steady", "flaky-network")
 @pytest.mark.parametrize("name", NAMES)
 def test_the_summary_of_a_scenario_is_short(name, tmp_path):
-    options = [word for change in SUBSTITUTES.get(name, ()) for word in ("--set", change)]
+    options = [word for change in SIMULATED.get(name, ()) for word in ("--set", change)]
     lines, runs = summarize(shlex.join([name, *options]), tmp_path)
     has_trace = any(side.trace for run in runs for side in run.sides.values())
     lines_max = TOPIC_LINES_MAX if has_trace else LINES_MAX

@@ -210,7 +210,7 @@ def _longest_gap(
         if of_failovers and not any(map(has_failover_report, faults)):
             victims = []  # it counts only if its fault changed the leader
         failover_ns = _unserved_ns(run, gap, victims, leaderless)
-        no_quorum_ns = _unserved_ns(run, gap, victims, lasting)
+        no_quorum_ns = _unserved_ns(run, _without_idle_end(run, gap, victims), victims, lasting)
         low_ns = max(low_ns, failover_ns, no_quorum_ns)
         # A request that an earlier fault blocks or delays does not show the outage.
         new_victims = sum(op.intended_ns >= gap.start_ns for op in victims)
@@ -228,6 +228,14 @@ def _longest_gap(
         if gap.end_ns > run.end_ns:
             bound_max = high_ns
     return Truth(low_ns, high_ns, TIME_TOLERANCE_NS, is_unobserved and not is_required, bound_max)
+
+
+def _without_idle_end(run: Run, gap: Gap, victims: list[Operation]) -> Gap:
+    """End a gap with its last victim if no request shows the cluster's state in its last tenth."""
+    last_ns = max(map(end_ns, victims), default=gap.end_ns)
+    idle_ns_max = max(NOTICEABLE_NS, (gap.end_ns - gap.start_ns) / 10)
+    is_idle = gap.end_ns < run.end_ns and gap.end_ns - last_ns > idle_ns_max
+    return replace(gap, end_ns=last_ns) if is_idle else gap
 
 
 def _unserved_ns(

@@ -182,7 +182,7 @@ def test_every_function_takes_a_string_as_a_path(tmp_path):
     assert check(f"{folder}/leader/history.jsonl").verdict == "valid"
     for findings in check_run(folder), analyse(folder):
         assert findings.sides["leader"].findings["linearizability"].verdict == "valid"
-    scenario, runs = str(ROOT / "tests/earlier/a8a04d62/small.toml"), tmp_path / "runs"
+    scenario, runs = str(ROOT / "tests/earlier/56b89e0f/small.toml"), tmp_path / "runs"
     sweep(scenario, families=["leader"], runs=str(runs), workers=1)
     assert (runs / "results.db").is_file()
     (tmp_path / "needs.toml").touch()

@@ -13,7 +13,7 @@ import pytest
 from replication import api
 from replication.report.storage.results_db import import_run
 from replication.report.storage.run_directory import read_findings
-from tests.support.earlier import LATEST, exceptions, restore_database
+from tests.support.earlier import LATEST, RELEASE_0_12, exceptions, restore_database
 from tests.support.harness.shell import Shell
 from tests.support.page_commands import FENCED
 from tests.support.page_examples import check_python, check_toml, rejected
@@ -63,9 +63,9 @@ def test_the_queries_give_the_rows_that_they_gave(query: str, tmp_path: Path) ->
             own = query.replace("leader-crash", "small").replace("'violated'", "'valid'")
             return sorted(database.execute(own), key=repr)
 
-    run = read_findings(LATEST / "run")
+    run = read_findings(RELEASE_0_12 / "run")
     import_run(tmp_path / "new.db", Path(run.folder or "").name, run)
-    released = rows(restore_database(LATEST, tmp_path / "old.db"))
+    released = rows(restore_database(RELEASE_0_12, tmp_path / "old.db"))
     assert rows(tmp_path / "new.db") == released != []
 
 
@@ -75,7 +75,7 @@ def test_the_script_simulates(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     exec(blocks("docs/reference/python-api.md", "python")[0], {})
-    assert re.search(r"^valid [\d.]+ ms$", capsys.readouterr().out, re.MULTILINE)
+    assert re.search(r"^Raft valid [\d.]+ ms$", capsys.readouterr().out, re.MULTILINE)
 
 
 @pytest.mark.long

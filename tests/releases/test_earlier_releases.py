@@ -31,6 +31,7 @@ from tests.support.earlier import (
     FIRST,
     LATEST,
     RELEASE_0_11,
+    RELEASE_0_12,
     copy_suite,
     releases_with,
     restore_database,
@@ -148,7 +149,7 @@ def read_tables(path: Path) -> dict[str, list[dict[str, object]]]:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "release", [EARLIER / "daea6dd", RELEASE_0_11, LATEST], ids=lambda path: path.name
+    "release", [EARLIER / "daea6dd", RELEASE_0_11, RELEASE_0_12], ids=lambda path: path.name
 )
 def test_a_database_keeps_its_rows_and_a_stored_run_its_metrics(
     release: Path, results: Path
@@ -195,7 +196,7 @@ def test_a_database_of_format_8_keeps_the_figures_of_its_page(tmp_path: Path) ->
     path = tmp_path / "results.db"
     with closing(sqlite3.connect(path)) as database:
         database.executescript((EARLIER / "results-8.sql").read_text(encoding="utf-8"))
-    import_run(path, "new", read_findings(LATEST / "run"))
+    import_run(path, "new", read_findings(RELEASE_0_12 / "run"))
     assert has_only_own_tables(path)
     with closing(sqlite3.connect(path)) as database:
         query = "SELECT column_title, run_kind, cell_verdict FROM page_figures"
@@ -207,7 +208,7 @@ def test_a_database_of_format_7_keeps_the_cases_of_its_runs(tmp_path: Path) -> N
     path = tmp_path / "results.db"
     with closing(sqlite3.connect(path)) as database:
         database.executescript((EARLIER / "results-7.sql").read_text(encoding="utf-8"))
-    import_run(path, "new", read_findings(LATEST / "run"))
+    import_run(path, "new", read_findings(RELEASE_0_12 / "run"))
     assert has_only_own_tables(path)
     with closing(sqlite3.connect(path)) as database:
         query = (
@@ -235,7 +236,9 @@ def test_new_csv_columns_go_at_the_end(kind: str, tmp_path: Path) -> None:
     if kind == "grades":
         output = write_grades(tmp_path, [Grade("ada", points=(1, 2))]).read_text("utf-8-sig")
     else:
-        folder = LATEST / "run" if kind == "run" else copy_suite(RELEASE_0_11 / "suite", tmp_path)
+        folder = (
+            RELEASE_0_12 / "run" if kind == "run" else copy_suite(RELEASE_0_11 / "suite", tmp_path)
+        )
         output = run_command("report", folder, "--format", "csv")
     [released] = csv.reader((LATEST / f"{kind}.csv").read_text(encoding="utf-8").splitlines())
     assert next(csv.reader(output.splitlines()))[: len(released)] == released

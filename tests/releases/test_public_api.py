@@ -117,8 +117,8 @@ def test_no_new_column_makes_a_join_ambiguous(current: Items) -> None:
 
 
 def test_an_ambiguous_column_is_detected() -> None:
-    changed = RELEASED | {("sql", "sides"): [*RELEASED["sql", "sides"], "ok"]}
-    assert "availability, sides: ok" in new_ambiguities(RELEASED, changed)
+    changed = RELEASED | {("sql", "findings"): [*RELEASED["sql", "findings"], "unit"]}
+    assert "findings, measures: unit" in new_ambiguities(RELEASED, changed)
 
 
 @pytest.mark.parametrize(

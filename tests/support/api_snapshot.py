@@ -113,6 +113,7 @@ def members(cls: type) -> list[str]:
 def public_names() -> Iterator[str]:
     """Yield the Python names that the section "Public API" of the manual makes public."""
     section = read_page("docs/reference/python-api.md").partition("## Public API")[2]
+    section = section.partition("### Public results")[0]
     for module_name, cell in re.findall(r"^\| `([\w.]+)` \| (.*?) \|", section, re.MULTILINE):
         listed = re.findall(r"`(\w+)`", cell)
         module = __import__(module_name, fromlist=listed)

@@ -10,8 +10,9 @@ from shutil import copytree
 from tests.support.paths import TESTS
 
 EARLIER = TESTS / "earlier"
-FIRST, LATEST = EARLIER / "4dae28d", EARLIER / "a8a04d62"
+FIRST, LATEST = EARLIER / "4dae28d", EARLIER / "56b89e0f"
 RELEASE_0_11 = EARLIER / "187d8bcd"  # the last with findings 3, suite.json 6 and results.db 6
+RELEASE_0_12 = EARLIER / "a8a04d62"  # the first with findings 4 and results.db 7
 
 
 def releases_with(name: str) -> list[Path]:

@@ -59,7 +59,7 @@ def coursework(tmp_path):
     """A folder with a user's protocol, and with files that have the names of other modules."""
     for name in UNRELATED:
         (tmp_path / f"{name}.py").write_text("open(__file__ + '.executed', 'w').close()\n")
-    shutil.copy(TESTS / "earlier/a8a04d62/copies.py.txt", tmp_path / "mine.py")
+    shutil.copy(TESTS / "earlier/56b89e0f/copies.py.txt", tmp_path / "mine.py")
     (tmp_path / "own.toml").write_text(SCENARIO)
     yield tmp_path
     assert [path.name for path in tmp_path.glob("*.executed")] == []

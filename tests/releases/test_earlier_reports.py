@@ -203,3 +203,12 @@ def test_a_suite_without_runs_can_only_be_started_again(sample: Path, tmp_path: 
         result = invoke(*command, tmp_path)
         assert (result.exit_code, result.stderr.endswith(again)) == (code, True)
     assert [*own_files(tmp_path)] == ["suite.json"]
+
+
+def test_a_suite_of_format_9_keeps_its_claim_and_its_run(tmp_path: Path) -> None:
+    folder = copy_suite(EARLIER / "suite-9", tmp_path)
+    printed, exported = (invoke("report", folder, "--format", each) for each in ("md", "csv"))
+    assert (printed.exit_code, exported.exit_code) == (0, 0)
+    assert "No write is lost." in printed.stdout
+    [row] = csv.DictReader(exported.stdout.splitlines())
+    assert (row["experiment"], float(row["lost-writes"])) == ("crash", 0)

@@ -298,6 +298,7 @@ def test_dynamo_serves_the_fixture_and_rejects_what_does_not_apply(
     ):
         with pytest.raises(ConfigError, match=message):
             call()
+    db.stop()  # or the pool would keep it running for the rest of the session
 
 
 class FakeCluster:

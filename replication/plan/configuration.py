@@ -72,8 +72,11 @@ def _name_read_level(plan: Plan, family: Family, promises: Promises) -> list[str
         return [f"{level} reads"]
     if promises.guarantees_nothing:
         return []
-    is_linearizable = promises.one_order and promises.fresh
-    return ["linearizable reads" if is_linearizable else "reads may be stale"]
+    if not (promises.one_order and promises.fresh):
+        return ["reads may be stale"]
+    if promises.durable:
+        return ["linearizable reads"]
+    return ["reads at the primary"] if promises.has_leader else []
 
 
 def _name_quorum_levels(replicas: int, reads: int, writes: int) -> str:

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from replication.analysis.migration import findings_from_json
 from replication.backends.registry import load_backend
 from replication.cli import main
-from replication.plan.configuration import configuration
+from replication.plan.configuration import configuration, setup_phrases
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 from replication.report import outputs
@@ -99,3 +99,13 @@ def test_variants_show_their_configuration_as_columns_and_as_rows(
     sweep = ["--side", "leaderless", "--set", "w=1,2,3", "--set", f"r={reads}"]
     printed = simulate(tmp_path, *sweep, "--format", output).replace("\n", " ")
     assert all(f"N=3 R=1 W={w}" in printed for w in (1, 2, 3))
+
+
+@pytest.mark.needs("linux")
+@pytest.mark.parametrize(
+    ("database", "reads"), [("etcd", "linearizable reads"), ("redis", "reads at the primary")]
+)
+def test_reads_are_not_called_linearizable_if_a_failover_can_lose_writes(database, reads):
+    plan = load_scenario("steady", [f"cluster.leader={database}", "nodes=3"]).plan
+    backend = load_backend(plan.backends[Family.LEADER].path)
+    assert setup_phrases(plan, Family.LEADER, backend)[-1] == reads

@@ -127,7 +127,7 @@ KINDS = {  # the headline, and how the last step ends
     "02-election-never_beats": ("n2 became leader although n4 was leader", "leads term 2"),
     "02-election-waits_equally_long": ("no leader is known", "receives Ask from n1"),
     "03-log-answers_at_once": ("was acknowledged and is lost", "nothing"),
-    "03-log-reads_at_once": ("read the old", "answers c9: ⟦c5:2⟧"),
+    "03-log-reads_at_once": ("read the old", "answers c3: ⟦c6:3⟧"),
     "04-primary-answers_alone": ("was acknowledged and is lost", "nothing"),
     "05-quorums-waits_for_all": ("did not answer the client", "100 ms pass"),
     "05-quorums-one_dict_for_all": ("Quorum.values belongs to no replica", "⟧"),

@@ -166,6 +166,8 @@ COMPLETE_FILES = {"lab.lock": ADA, "quorum.py": SOLUTION}
         ("no-lock.zip", make_zip({"Ada_quorum (1).py": SOLUTION, "notes.pdf": b"%PDF"})),
         ("ada.py", SOLUTION.encode()),
     ],
+    # An archive has a timestamp, so its bytes would give each worker of pytest another id.
+    ids=lambda value: value if isinstance(value, str) else "data",
 )
 def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(data)

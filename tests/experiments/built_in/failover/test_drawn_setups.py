@@ -87,9 +87,9 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
     as_html, markdown = to_html(document), to_markdown(document).replace("\\", "")
     terminal = blocks_to_text(page.blocks(), 80)
     assert "<b>Rome" not in as_html
-    # A command is never wrapped, so that it can be pasted.
+    # A command or a line of TOML is never wrapped, so that it can be pasted.
     long_lines = {line.strip() for line in terminal.splitlines() if len(line) > 80}
-    assert long_lines <= {
+    assert {line for line in long_lines if not line.startswith("accept = [")} <= {
         *page.report.alternatives,
         *(each.command for each in page.report.examples),
     }

@@ -11,7 +11,7 @@ import subprocess
 from functools import cache
 from pathlib import Path
 
-VERSION = "0.13.0"
+VERSION = "0.14.0"
 COMMIT_FILE = "replication/commit.txt"
 UNKNOWN_COMMIT = "unknown"
 _DIGITS = 12

@@ -17,6 +17,9 @@ you repeat the command, it skips the finished executions and resumes the others,
 or a busy machine costs only the missing runs. A suite cannot be resumed after the source or its
 commit has changed, so finish a part before you change either.
 
+On a virtual machine, log the steal time with `vmstat -t 30` meanwhile. If it exceeded 2 % during an
+execution, the machine was not idle, so delete that subfolder and repeat the command.
+
 The command then publishes each of the named parts that is complete, as ``published.py`` describes.
 The pictures need Chromium, and the benchmarks need Go, etcd and user namespaces.
 """
